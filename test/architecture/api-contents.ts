@@ -1,6 +1,6 @@
 /**
  * The public API, ordered by task. A page of the reference shows these names, each followed by the types that it uses. Every other
- * export must be marked `@internal` or `@deprecated`. An entry point that is not listed is internal as a whole.
+ * export must be marked `@internal`. An entry point that is not listed is internal as a whole.
  */
 export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   quorate: {

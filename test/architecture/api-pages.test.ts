@@ -31,7 +31,7 @@ test("every export is listed in api-contents.ts, is a type that a listed name us
   expect(unclassified()).toEqual([]);
 });
 
-test("every value of the core is documented or deprecated", () => {
+test("every value of the core is documented", () => {
   expect(internalValuesOf("@quorate/raft/core")).toEqual([]);
 });
 

@@ -268,7 +268,7 @@ function brokenUp(line: string): string {
 const PUBLIC = Object.keys(CONTENTS).flatMap((specifier) => ENTRY_POINTS.filter((entry) => entry.specifier === specifier));
 
 function isHidden({ comment }: Declaration): boolean {
-  return /^@(internal|deprecated)\b/m.test(comment);
+  return /^@internal\b/m.test(comment);
 }
 
 function exportedBy(entry: EntryPoint): readonly Declaration[] {
@@ -425,12 +425,12 @@ export function unclassified(): readonly string[] {
   return named(exported).filter((each) => !classified.has(each));
 }
 
-/** The values of an entry point that are neither on its page nor deprecated. */
+/** The values of an entry point that are not on its page. */
 export function internalValuesOf(specifier: string): readonly string[] {
   const values = PUBLIC.filter((entry) => entry.specifier === specifier)
     .flatMap(exportedBy)
     .filter(({ kind }) => kind !== "Types");
-  return named(values.filter((each) => !LOCATIONS.has(each) && !each.comment.startsWith("@deprecated")));
+  return named(values.filter((each) => !LOCATIONS.has(each)));
 }
 
 /** The names that each page shows, although its entry point does not export them. */

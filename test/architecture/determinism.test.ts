@@ -1,7 +1,8 @@
 /** The deterministic folders must not use clocks, randomness, platform APIs or promises. */
 import { describe, expect, it } from "vitest";
-import { bannedUses, PROMISE_FACE } from "./determinism.js";
-import { exists, readSources } from "./layout.js";
+import { bannedUses, PROMISE_FACE, TEST_SIMULATIONS } from "./determinism.js";
+import { exists, readSources, readText } from "./layout.js";
+import { listFiles } from "./repository-files.js";
 
 const uses = (path: string, text: string): string[] => bannedUses(new Map([[path, text]]));
 
@@ -71,5 +72,11 @@ describe("the source tree", () => {
 
   it("uses no nondeterministic API in its deterministic layers", () => {
     expect(bannedUses(readSources())).toEqual([]);
+  });
+
+  it.each(["crash-points", "deployment"])("uses none in the %s simulation either", (name) => {
+    const paths = listFiles(TEST_SIMULATIONS).filter((path) => path.includes(`/${name}/`));
+    expect(paths.length).toBeGreaterThan(5);
+    for (const path of paths) expect(uses(path, `Date.now();${readText(path)}`)).toEqual([`${path}:1: Date (time)`]);
   });
 });

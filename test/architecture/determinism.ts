@@ -61,11 +61,14 @@ export const PROMISE_FACE: ReadonlySet<string> = new Set([
 /** Replaces the global clocks and random sources with simulated ones, so it has to name them. */
 const REPLACES_GLOBALS = "packages/raft/src/sim/ports/controlled-globals.ts";
 
+/** The simulations among the tests. They follow the simulator's rules, so that their seeds replay. */
+export const TEST_SIMULATIONS = /^packages\/raft\/test\/sim\/(crash-points|deployment)\/(?!.*\.test\.ts$).*\.ts$/;
+
 /** Uses of banned names, one line each. */
 export function bannedUses(sources: ReadonlyMap<string, string>): string[] {
   const found: string[] = [];
   for (const [path, text] of sources) {
-    const folder = folderOf(path);
+    const folder = TEST_SIMULATIONS.test(path) ? "raft/sim" : folderOf(path);
     const bans = (folder === null ? [] : (BANS[folder] ?? [])).filter((ban) => ban !== "promises" || !PROMISE_FACE.has(path));
     if (bans.length === 0 || path === REPLACES_GLOBALS) continue;
     for (const visit of nodesOf(text)) {

@@ -99,7 +99,7 @@ const MACHINE_PARTS: readonly Part[] = [
 ];
 
 const RUNTIME_PARTS: readonly Part[] = [
-  { part: "the entry point", layer: 7, files: /^(index|deprecated)\.ts$/ },
+  { part: "the entry point", layer: 7, files: /^index\.ts$/ },
   { part: "facade", layer: 6, files: /^facade\// },
   { part: "offline", layer: 5, files: /^offline\// },
   { part: "discovery", layer: 5, files: /^discovery\// },
@@ -153,10 +153,8 @@ export const ENTRY_FOLDERS: ReadonlyMap<string, Folder> = new Map<string, Folder
   ["@quorate/raft/sim", "raft/sim"],
   ["@quorate/raft/check", "raft/check"],
   ["@quorate/raft/testing", "raft/testing"],
-  ["@quorate/raft/directory-lock", "raft/platform"],
   ["@quorate/raft/internal", "raft"],
   ["@quorate/raft/internal/helpers", "raft/core"],
-  ["@quorate/raft/tls", "raft/platform"],
 ]);
 
 /** What a folder may import, and whether only the types of it. */

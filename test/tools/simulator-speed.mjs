@@ -1,6 +1,8 @@
 // Measures the simulator's speed on one core: events per second of CPU time under heavy faults with all checks on, and the
 // speedup over real time for a fault-free cluster of five. Run `node test/tools/simulator-speed.mjs` after `npm run build`.
-import { drawPlan, FAIR_WEATHER, registers, World } from "../../packages/raft/dist/sim/index.js";
+import { drawPlan, registers } from "../../packages/raft/dist/sim/index.js";
+import { FAIR_WEATHER } from "../../packages/raft/dist/sim/ports/virtual-network.js";
+import { World } from "../../packages/raft/dist/sim/world.js";
 
 Error.stackTraceLimit = 0;
 

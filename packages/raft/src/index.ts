@@ -41,50 +41,37 @@ export {
 } from "./offline.js";
 export { type OpenExtras, openRaftHost, openRaftNode } from "./open.js";
 export { askClusterId } from "./platform/tcp/ask-cluster-id.js";
-export { openReplica, type Replica, type ReplicaExtras, validateReplicaOptions } from "./replica.js";
+export { openReplica, type Replica, type ReplicaExtras } from "./replica.js";
+export type { MachineStatus } from "./runtime/api/executor.js";
+export type { MemberOptions, PeerOptions } from "./runtime/api/member-options.js";
+export type { DurableStorage, KeptRecord, Results } from "./runtime/api/state-machine.js";
+export type { ErrorSubject, OptionNamer, Wording } from "./runtime/api/structured-error.js";
+export type { Alarm } from "./runtime/discovery/member.js";
+export type { Discover, DiscoveryOptions, ReplicaOptions } from "./runtime/discovery/options.js";
+export type { ReplicaStatus } from "./runtime/discovery/replica-host.js";
+export type { RetireOptions } from "./runtime/facade/placement-api.js";
+export type { CreateGroupOptions, LocateOptions, RaftHost, RaftHostOptions, RaftHostStatus } from "./runtime/facade/raft-host.js";
+export type { GroupRoute, RouteOptions } from "./runtime/facade/route.js";
+export type { BackupHead } from "./runtime/group/snapshots/backup-file.js";
+export type { GroupLocation } from "./runtime/host/location.js";
+export type { PlacementOptions } from "./runtime/host/placement/options.js";
+export type { PlacementStatus, RetirementProgress, StuckGroup } from "./runtime/host/placement/status.js";
 export {
   type AbortSignalLike,
-  type Alarm,
-  type BackupHead,
   type ChangeOptions,
   type CloseOptions,
-  type ClusterView,
   type CommittedEntry,
   type ConfigurationStatus,
   type Consistency,
-  type CreateGroupOptions,
-  type Degree,
-  type Discover,
-  type DiscoveryOptions,
   type Divergence,
-  type DurableStorage,
   type ErrorReason,
-  type ErrorSubject,
   type EventOptions,
-  type FoundConfiguration,
-  type FoundEntry,
   type Founder,
-  type FounderRecord,
-  type FoundGroup,
-  type FoundSegment,
-  type FoundSnapshot,
-  type GroupLocation,
-  type GroupRoute,
-  type Identity,
-  type Joined,
-  type KeptRecord,
   type LeaderHint,
-  type LocateOptions,
-  type MachineStatus,
-  type MemberHealth,
-  type MemberOptions,
   type MemberStatus,
   type Membership,
-  type MembershipPolicy,
   type MembershipProgress,
   type MembershipResult,
-  type NewCluster,
-  type NewClusterMade,
   type NewMember,
   type NodeBackupOptions,
   type NodeEvent,
@@ -92,41 +79,32 @@ export {
   type NodeReadiness,
   type NodeStatus,
   type OpenSessionOptions,
-  type OptionNamer,
   type Outcome,
-  type Owner,
-  type PeerOptions,
   type PeerStatus,
   type PeerTlsOptions,
-  type PlacementOptions,
-  type PlacementStatus,
   type ProposeOptions,
   type ProposeResult,
-  planMembership,
   RaftError,
   type RaftErrorCode,
-  type RaftHost,
-  type RaftHostOptions,
-  type RaftHostStatus,
   type RaftNode,
   type RaftNodeOptions,
   type ReadOptions,
-  type RecoveryRequest,
-  type ReplicaOptions,
-  type ReplicaStatus,
-  type Results,
-  type RetirementProgress,
-  type RetireOptions,
   type Retry,
-  type RouteOptions,
   type Session,
   type SessionPosition,
   type SessionStatus,
   type StateMachine,
   StructuredError,
-  type StuckGroup,
   type TlsPolicy,
   type TransferOptions,
-  type Wording,
   withChecksums,
 } from "./runtime/index.js";
+export type { Degree } from "./runtime/log/finding.js";
+export type { Owner } from "./runtime/log/owner-block.js";
+export type { FoundEntry } from "./runtime/offline/found-log.js";
+export type { RecoveryRequest } from "./runtime/offline/recover.js";
+export type { FoundConfiguration, FoundGroup, FoundSnapshot } from "./runtime/offline/scan-directory.js";
+export type { FoundSegment } from "./runtime/offline/scan-log.js";
+export type { NewCluster, NewClusterMade } from "./runtime/offline/source-state.js";
+export type { Identity, Joined } from "./runtime/process/identity.js";
+export type { FounderRecord } from "./runtime/wire/notes.js";

@@ -3,54 +3,47 @@
  * they cannot run while a node is using it.
  */
 import { createClock, createDisk, createRandom, locateFile } from "./platform/index.js";
+import type { BackupSummary } from "./runtime/group/snapshots/backup-file.js";
+import type { Disk, StateMachine } from "./runtime/index.js";
+import type { Fill } from "./runtime/offline/backup.js";
 import {
-  type BackupSummary,
-  type DataSample,
+  backUpDirectory as backUpOnDisk,
   type DirectoryBackup,
-  type Disk,
+  readBackup,
+  restoreBackup,
+  writeBackup,
+} from "./runtime/offline/backup.js";
+import {
   type InitialMember,
   importState,
+  loadBackup as loadFromBackup,
+  loadDirectory as loadFromDirectory,
+} from "./runtime/offline/migrate.js";
+import { publish } from "./runtime/offline/new-file.js";
+import { type OfflineProgress, withProgress } from "./runtime/offline/progress.js";
+import {
   lookForRecovery,
-  type NewCluster,
-  type NewClusterMade,
-  type OfflineProgress,
   type RecoveryMade,
   type RecoveryPlan,
   type RecoveryRequest,
-  readBackup,
-  restoreBackup,
-  runTask,
-  type ScannedDirectory,
-  type StateMachine,
-  type StateRewrite,
-  sampleBackup,
-  sampleDirectory,
-  scanDirectory,
-  type Task,
-  withProgress,
-  writeBackup,
-} from "./runtime/index.js";
-import type { Fill } from "./runtime/offline/backup.js";
-import { backUpDirectory as backUpOnDisk } from "./runtime/offline/backup.js";
-import { loadBackup as loadFromBackup, loadDirectory as loadFromDirectory } from "./runtime/offline/migrate.js";
-import { publish } from "./runtime/offline/new-file.js";
-import { recoverDirectory as recoverOnDisk } from "./runtime/offline/recover.js";
-import { lookingAt } from "./runtime/offline/scan-directory.js";
-import { call } from "./runtime/task.js";
+  recoverDirectory as recoverOnDisk,
+} from "./runtime/offline/recover.js";
+import type { StateRewrite } from "./runtime/offline/rewrite.js";
+import { type DataSample, sampleBackup, sampleDirectory } from "./runtime/offline/sample.js";
+import { lookingAt, type ScannedDirectory, scanDirectory } from "./runtime/offline/scan-directory.js";
+import type { NewCluster, NewClusterMade } from "./runtime/offline/source-state.js";
+import { call, runTask, type Task } from "./runtime/task.js";
 
-export {
-  type BackupSummary,
-  type DataSample,
-  type DirectoryBackup,
-  type Finding,
-  type InitialMember,
-  type OfflineProgress,
-  type RecoveryMade,
-  type RecoveryPlan,
-  Refusal,
-  type ScannedDirectory,
-  type StateRewrite,
-} from "./runtime/index.js";
+export type { BackupSummary } from "./runtime/group/snapshots/backup-file.js";
+export type { Finding } from "./runtime/log/finding.js";
+export type { DirectoryBackup } from "./runtime/offline/backup.js";
+export type { InitialMember } from "./runtime/offline/migrate.js";
+export type { OfflineProgress } from "./runtime/offline/progress.js";
+export type { RecoveryMade, RecoveryPlan } from "./runtime/offline/recover.js";
+export { Refusal } from "./runtime/offline/refusal.js";
+export type { StateRewrite } from "./runtime/offline/rewrite.js";
+export type { DataSample } from "./runtime/offline/sample.js";
+export type { ScannedDirectory } from "./runtime/offline/scan-directory.js";
 
 /** The result of `restoreDirectory`. */
 export type RestoreMade = NewClusterMade & { readonly backup: BackupSummary };
@@ -147,7 +140,7 @@ export function writeBackupFile(
   return promised(() => writeBackup(observed(disk, options), name, fill, createRandom().nextUint32()));
 }
 
-/** @internal Durably renames a file within its folder. Resolves with false, and changes nothing, if `file` exists. */
+/** Durably renames a file within its folder. Resolves with false, and changes nothing, if `file` exists. */
 export function publishFile(temporary: string, file: string): Promise<boolean> {
   const { disk, name } = locateFile(file);
   return promised(() => publish(disk, locateFile(temporary).name, name));

@@ -8,19 +8,9 @@ import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { wrappedPorts } from "./platform/wrap-ports.js";
 import { warnOfProblems } from "./replica.js";
-import { MEMBER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
-import {
-  createGroupHost,
-  createHostApi,
-  createNodeApi,
-  type MemberOptions,
-  type Ports,
-  type RaftHost,
-  type RaftHostOptions,
-  type RaftNode,
-  type RaftNodeOptions,
-  type StateMachine,
-} from "./runtime/index.js";
+import { MEMBER_ALIASES, type MemberOptions, resolveAliases } from "./runtime/api/member-options.js";
+import { createGroupHost, createHostApi, type RaftHost, type RaftHostOptions } from "./runtime/facade/raft-host.js";
+import { createNodeApi, type Ports, type RaftNode, type RaftNodeOptions, type StateMachine } from "./runtime/index.js";
 import { createNodeHost } from "./runtime/process/node-host.js";
 
 /** Hooks for tests and tools. Applications do not need them. */

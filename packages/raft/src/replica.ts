@@ -23,19 +23,10 @@ import { peerSecurityOf } from "./platform/tls/peer-security.js";
 import { wrappedPorts } from "./platform/wrap-ports.js";
 import { asOpeningError } from "./runtime/api/given-options.js";
 import { PEER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
+import { checkReplicaOptions, type ReplicaOptions } from "./runtime/discovery/options.js";
+import { ReplicaHost, type ReplicaPorts, type ReplicaStatus } from "./runtime/discovery/replica-host.js";
 import { findWorkingCluster } from "./runtime/discovery/working-cluster.js";
-import {
-  checkReplicaOptions,
-  createNodeApi,
-  type Ports,
-  RaftError,
-  type RaftNode,
-  ReplicaHost,
-  type ReplicaOptions,
-  type ReplicaPorts,
-  type ReplicaStatus,
-  type StateMachine,
-} from "./runtime/index.js";
+import { createNodeApi, type Ports, RaftError, type RaftNode, type StateMachine } from "./runtime/index.js";
 import { exposition, type Metric } from "./runtime/prometheus.js";
 import { asError, runTask } from "./runtime/task.js";
 
@@ -82,7 +73,7 @@ const REPLICA_METRICS: readonly Metric<ReplicaStatus>[] = [
 const BEFORE_RECOVERY = "before-recovery";
 const RECOVERED = `recovered as the only member of a new cluster. Empty replicas join it, so move the other survivors' data aside. The old files are in the subdirectory ${BEFORE_RECOVERY}, which you can delete`;
 
-/** @internal Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
+/** Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
 export function validateReplicaOptions(given: ReplicaOptions): void {
   const { options, rethrow } = resolveAliases<ReplicaOptions>(given, PEER_ALIASES, () => undefined);
   try {

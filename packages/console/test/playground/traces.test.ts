@@ -1,7 +1,8 @@
 /** Opens the files of `quorate simulate` in the playground's engine. */
-import { drawPlan, printTrace, Registers, type TraceRecord } from "@quorate/raft/sim";
+import { drawPlan, printTrace, type TraceRecord } from "@quorate/raft/sim";
 import { createTestCluster } from "@quorate/raft/testing";
 import { expect, test } from "vitest";
+import { Registers } from "../../../raft/src/sim/workloads/registers.js";
 import { Finding, forgetfulRegisters, World } from "../../src/playground/engine/raft.js";
 import { Session } from "../../src/playground/engine/session.js";
 import type { Command, Update } from "../../src/playground/model/frame.js";

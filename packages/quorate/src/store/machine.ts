@@ -159,7 +159,7 @@ export class KvMachine implements StateMachine {
     return this.store.leases;
   }
 
-  /** @internal For conversions to and from etcd's snapshot format. Only an offline machine may be modified through it. */
+  /** For conversions to and from etcd's snapshot format. Only an offline machine may be modified through it. */
   get mvcc(): MvccStore {
     return this.store;
   }

@@ -1,8 +1,9 @@
 /** Command-line parsing, and the one-line error for each kind of invalid input. */
 import { resolve } from "node:path";
 import { invalidValue } from "@quorate/raft/internal";
-import { DiskError, RaftError, type Wording } from "@quorate/raft/runtime";
+import { DiskError, RaftError } from "@quorate/raft/runtime";
 import { describe, expect, it } from "vitest";
+import type { Wording } from "../../../raft/src/runtime/api/structured-error.js";
 import type { DevPlan } from "../../src/cli/dev/plan.js";
 import { CommandFailure } from "../../src/cli/failure.js";
 import type { KvSettings } from "../../src/cli/kv/settings.js";

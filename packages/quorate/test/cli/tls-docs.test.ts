@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { TlsCredentials } from "@quorate/raft/tls";
+import { TlsCredentials } from "@quorate/raft/internal";
 import { CertificateFolder, hasOpenssl } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 import { run } from "../../src/cli/program.js";

@@ -20,11 +20,10 @@ declare const response: import("node:http").ServerResponse;
 
 const RAFT = `
 import type * as raft from "@quorate/raft";
-import { type CommittedEntry, defineMachine, openRaftHost, openRaftNode, openReplica, plainCopy, planMembership } from "@quorate/raft";
+import { type CommittedEntry, defineMachine, openRaftHost, openRaftNode, openReplica, plainCopy } from "@quorate/raft";
 import { Rejection, restoreDirectory, withChecksums, writeBackupFile } from "@quorate/raft";
 import { casRegister, checkHistory, type Operation } from "@quorate/raft/check";
-import { call, type Disk, type DiskFile, perform, runTask } from "@quorate/raft/runtime";
-import { simulate, simulateDeployment } from "@quorate/raft/sim";
+import { simulate } from "@quorate/raft/sim";
 import { createTestCluster, createTestMachine, type TestCluster } from "@quorate/raft/testing";
 import { writeFile } from "node:fs/promises";
 
@@ -55,9 +54,8 @@ declare const cluster: TestCluster<ReturnType<typeof counter>>;
 declare const seatsV2: typeof seats, admin: ReturnType<typeof seats.admin>, handling: raft.EventHandling;
 declare const timer: raft.PendingTimer, event: raft.PendingEvent, oldest: raft.PendingEvent, lastId: typeof timer.id;
 declare const seat: { timer: typeof timer.id }, customer: string, tickets: string[], balance: number, amount: number;
-declare const state: { current: object; history: object[] }, operations: Operation[], disk: Disk;
+declare const state: { current: object; history: object[] }, operations: Operation[];
 declare const config: { clusterToken: string };
-declare const { configuration, health, candidates }: raft.ClusterView;
 declare function sendMail(booking: Events["booked"], key: string, signal: AbortSignal): Promise<void>;
 declare function expect(value: unknown): Record<"toBe" | "toEqual" | "toMatchObject", (expected: unknown) => void>;
 type Reply = Record<"type" | "send", (text: string) => Reply>;

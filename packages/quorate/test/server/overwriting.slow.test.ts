@@ -2,9 +2,11 @@
  * Continuously overwrites keys on three servers with virtual clocks and disks. Their resource use must stay bounded.
  * SIMULATED_SECONDS sets the simulated duration: five minutes by default, and an hour in `npm run suite -- growth`.
  */
-import { checkNodeOptions, createNodeApi, NodeHost, type RaftNode } from "@quorate/raft/runtime";
+
+import { createNodeApi, NodeHost, type RaftNode } from "@quorate/raft/runtime";
 import { Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "@quorate/raft/sim";
 import { expect, test } from "vitest";
+import { checkNodeOptions } from "../../../raft/src/runtime/api/options.js";
 import { DataQuota } from "../../src/api/space/data-quota.js";
 import { encodePutRequest } from "../../src/protocol/index.js";
 import { decodeResult, encodeCommand, KvMachine } from "../../src/store/index.js";

@@ -3,9 +3,10 @@
  * `npm run suite -- growth` runs the day at the rate of a light application.
  */
 import assert from "node:assert/strict";
-import { checkNodeOptions, createNodeApi, NodeHost, type RaftNode } from "@quorate/raft/runtime";
+import { createNodeApi, NodeHost, type RaftNode } from "@quorate/raft/runtime";
 import { Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "@quorate/raft/sim";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { checkNodeOptions } from "../../../raft/src/runtime/api/options.js";
 import { DataQuota } from "../../src/api/space/data-quota.js";
 import { deleteOp, encodeTxnRequest, putOp, type TxnRequest, txnRequest } from "../../src/protocol/index.js";
 import { encodeCommand, KvMachine } from "../../src/store/index.js";

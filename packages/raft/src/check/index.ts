@@ -12,8 +12,7 @@ export {
   type HistoryFormatOptions,
   parseHistory,
 } from "./formats/formats.js";
-export { type JepsenOptions, parseJepsenEdn, parseJepsenLog } from "./formats/jepsen.js";
-export { parseJsonLines, printJsonLines } from "./formats/json-lines.js";
+export type { JepsenOptions } from "./formats/jepsen.js";
 export type { PairingOptions } from "./formats/pairing.js";
 export { describeOperation, HistoryError, type Key, type Operation } from "./history.js";
 export { explainHtml, type PageOptions } from "./html/page.js";
@@ -27,5 +26,5 @@ export type { OneValue } from "./models/one-value.js";
 export { type QueueState, queue } from "./models/queue.js";
 export { casRegister, casRegisterModel, type RegisterState, register, registerModel } from "./models/register.js";
 export { type Elements, type SetState, set } from "./models/set.js";
-export { type Versioned, type VersionedState, type VersionedSwap, versionedRegister } from "./models/versioned-register.js";
+export { type VersionedState, versionedRegister } from "./models/versioned-register.js";
 export type { LegalPrefix } from "./search.js";

@@ -8,7 +8,7 @@ import type { LeaseRefusal } from "./reads/lease.js";
 import type { Progress } from "./replication/progress.js";
 import type { Index, LogPosition, MemberId, Role, Term } from "./types.js";
 
-/** @internal The reasons in `roleChanged` events that the simulator counts. */
+/** The reasons in `roleChanged` events that the simulator counts. */
 export const STEP_DOWN = {
   peerAhead: "a peer is in a higher term",
   voteRequested: "received a vote request with a higher term",
@@ -149,5 +149,5 @@ export type RaftEvent =
   | { readonly type: "messageIgnored"; readonly from: MemberId; readonly message: MessageType; readonly reason: IgnoreReason }
   | { readonly type: "invariantViolated"; readonly invariant: string; readonly detail: string };
 
-/** @internal The names of the events. */
+/** The names of the events. */
 export type RaftEventType = RaftEvent["type"];

@@ -88,7 +88,7 @@ const everyRole: Row = {
   TimeoutNow: notAsked,
 };
 
-/** @internal What each role does with each message. */
+/** What each role does with each message. */
 export const TABLE: { readonly [R in Role]: Row } = {
   follower: { ...everyRole, TimeoutNow: handleTimeoutNow },
   preCandidate: { ...everyRole, RequestPreVoteResponse: handleRequestPreVoteResponse },

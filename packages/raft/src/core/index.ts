@@ -13,15 +13,14 @@
  */
 export { readStamp } from "./cluster-time.js";
 export type { RepairStatus } from "./damaged-log/repair.js";
-export * from "./deprecated.js";
 export type { TransferEnd, TransferRefusal } from "./election/transfer.js";
-export type { IgnoreReason, RaftEvent, RaftEventType, VoteRefusal } from "./event.js";
+export type { IgnoreReason, RaftEvent, VoteRefusal } from "./event.js";
 export { InvariantViolation } from "./invariants.js";
 export { type Configuration, type MemberRecord, NO_CONFIGURATION, type StagedChange } from "./membership/configuration.js";
 export { decodeConfiguration, encodeConfiguration } from "./membership/configuration-codec.js";
 export type { MembershipOutcome } from "./membership/membership.js";
 export type { MembershipChange, MembershipRefusal } from "./membership/membership-change.js";
-export { isJoint, isLearner, isVoter, type VoteOutcome } from "./membership/quorum.js";
+export { isJoint, isLearner, isVoter } from "./membership/quorum.js";
 export type {
   AppendEntries,
   AppendEntriesResponse,

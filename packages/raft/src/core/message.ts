@@ -120,7 +120,7 @@ export interface SnapshotContent {
   readonly hash: string;
 }
 
-/** @internal Null matches nothing. A snapshot without a length and hash is identified only by its log position. */
+/** Null matches nothing. A snapshot without a length and hash is identified only by its log position. */
 export function isSameContent(one: SnapshotContent | null, other: SnapshotContent | null): boolean {
   return one === other || (one !== null && other !== null && one.length === other.length && one.hash === other.hash);
 }

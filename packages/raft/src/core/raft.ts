@@ -548,11 +548,6 @@ export class Raft {
     this.#enter(now, (state) => discountPause(state, micros));
   }
 
-  /** @deprecated Use `reportPause`. */
-  stoodStill(now: Micros, micros: Micros): void {
-    this.reportPause(now, micros);
-  }
-
   /** ---- Log repair ---- */
 
   /**

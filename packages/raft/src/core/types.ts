@@ -79,5 +79,5 @@ export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
 /** The position before the first entry, and thus the `logStart` of a new server. */
 export const NO_POSITION: LogPosition = { index: 0, term: 0 };
-/** @internal No bytes. */
+/** No bytes. */
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);

@@ -12,7 +12,7 @@ const PRIME = 0x0000000001000000000000000000013bn;
 const MASK = (1n << 128n) - 1n;
 const DEFAULT_LEASE_MS = 1000;
 
-/** @internal `leaseMs` is the election timeout if leases are enabled. Otherwise it is 0, and nodes may use different timeouts. */
+/** `leaseMs` is the election timeout if leases are enabled. Otherwise it is 0, and nodes may use different timeouts. */
 export function clusterIdOf(initialMemberNames: readonly string[], token: string, leaseMs = 0): Uint8Array {
   let hash = OFFSET_BASIS;
   const add = (unit: number): void => {
@@ -40,7 +40,7 @@ export function fromHexadecimal(digits: string): Uint8Array {
   return Uint8Array.from(digits.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
 }
 
-/** @internal Bytes as hexadecimal digits. */
+/** Bytes as hexadecimal digits. */
 export function hexadecimal(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

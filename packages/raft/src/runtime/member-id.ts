@@ -6,7 +6,7 @@
 import type { MemberId } from "../core/types.js";
 import type { Hello, Random } from "./ports.js";
 
-/** @internal The id of a member: its name and its incarnation. */
+/** The id of a member: its name and its incarnation. */
 export function memberId(name: string, incarnation: bigint): MemberId {
   return `${name}#${incarnationText(incarnation)}`;
 }
@@ -15,12 +15,12 @@ export function newIncarnation(random: Random): bigint {
   return (BigInt(random.nextUint32()) << 32n) | BigInt(random.nextUint32());
 }
 
-/** @internal Sixteen hexadecimal digits. */
+/** Sixteen hexadecimal digits. */
 export function incarnationText(incarnation: bigint): string {
   return incarnation.toString(16).padStart(16, "0");
 }
 
-/** @internal The name within an id. */
+/** The name within an id. */
 export function memberName(id: MemberId): string {
   return id.slice(0, Math.max(0, id.lastIndexOf("#")));
 }

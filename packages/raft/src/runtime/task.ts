@@ -4,19 +4,17 @@
  * it on completion, even synchronously. There are no queues, promises or timers, so only the code and the ports' callbacks determine the
  * order of effects.
  *
- * ```ts
- * runTask(function* () {
- *   const file = yield* call<DiskFile>((done) => disk.open("identity", "read", done));
- *   const bytes = yield* call<Uint8Array>((done) => file.read(0, 4096, done));
- *   yield* perform((done) => file.close(done));
- *   return bytes;
- * }, (error, bytes) => console.log(error ?? bytes));
- * ```
+ *     runTask(function* () {
+ *       const file = yield* call<DiskFile>((done) => disk.open("identity", "read", done));
+ *       const bytes = yield* call<Uint8Array>((done) => file.read(0, 4096, done));
+ *       yield* perform((done) => file.close(done));
+ *       return bytes;
+ *     }, (error, bytes) => console.log(error ?? bytes));
  */
 /** An asynchronous operation, which calls its callback once with an error or a result. */
 export type Operation = (done: (error: Error | null, result: unknown) => void) => void;
 
-/** @internal A chunk of work made of operations, with a result of type T. */
+/** A chunk of work made of operations, with a result of type T. */
 export type Task<T> = Generator<Operation, T, unknown>;
 
 /** @internal Runs one operation that has a result. Throws its error inside the task. */
@@ -24,7 +22,7 @@ export function* call<T>(start: (done: (error: Error | null, result: T | null) =
   return (yield start) as T;
 }
 
-/** @internal Runs one operation without a result. Throws its error inside the task. */
+/** Runs one operation without a result. Throws its error inside the task. */
 export function* perform(start: (done: (error: Error | null) => void) => void): Task<void> {
   yield start as Operation;
 }
@@ -37,7 +35,6 @@ interface Completed {
 /**
  * Runs a task to completion. `finished` is called once, with its result or with any error, including one thrown while creating
  * the task.
- * @internal
  */
 export function runTask<T>(body: () => Task<T>, finished: (error: Error | null, result: T | null) => void): void {
   let task: Task<T>;

@@ -53,7 +53,7 @@ export interface Observer {
   wiped?(name: string): void;
 }
 
-/** @internal A message in flight, as the checks see it. */
+/** A message in flight, as the checks see it. */
 export interface Note {
   readonly from: string;
   readonly message: Message;

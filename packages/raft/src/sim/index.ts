@@ -3,11 +3,7 @@
  * single plan. The virtual ports can also be used on their own.
  */
 
-export type { Note, Observer } from "./cluster.js";
-export * from "./crash-points/index.js";
-export { type DeploymentReport, simulateDeployment } from "./deployment/simulate-deployment.js";
-export { type Contact, type DiskTrouble, Platter, type PlatterOptions, tellPlan } from "./deprecated.js";
-export type { Member } from "./member.js";
+export type { Observer } from "./cluster.js";
 export { drawPlan, type PlanLimits } from "./plans/draw-plan.js";
 export type {
   Incident,
@@ -19,19 +15,12 @@ export type {
   PlannedOptions,
   PlannedSessions,
 } from "./plans/plan.js";
-export { type Shrunk, shrink } from "./plans/shrink.js";
 export { SeededRandom } from "./ports/random.js";
 export { Scheduler } from "./ports/scheduler.js";
 export { VirtualClock } from "./ports/virtual-clock.js";
-export { type DiskFaults, VirtualDisk, type VirtualDiskOptions } from "./ports/virtual-disk.js";
+export { VirtualDisk } from "./ports/virtual-disk.js";
 export type { LinkCapacity } from "./ports/virtual-links.js";
-export {
-  FAIR_WEATHER,
-  type NetworkWeather,
-  VirtualNetwork,
-  type VirtualNetworkOptions,
-  type WatchedTransport,
-} from "./ports/virtual-network.js";
+export { type NetworkWeather, VirtualNetwork } from "./ports/virtual-network.js";
 export {
   type ApplyRecord,
   type EventRecord,
@@ -46,7 +35,6 @@ export {
   type SnapshotRecord,
   type StartRecord,
   type StopRecord,
-  TRACE_HEADER,
   type TraceConfiguration,
   type TracedEvent,
   TracedRaft,
@@ -56,7 +44,7 @@ export {
   type TraceRecord,
   type TraceSnapshot,
 } from "./reference/index.js";
-export { Coverage, SITUATIONS, type Situation } from "./reports/coverage.js";
+export { SITUATIONS, type Situation } from "./reports/coverage.js";
 export {
   explainFinding,
   explainPlan,
@@ -66,8 +54,7 @@ export {
   type SimulationResult,
   simulate,
 } from "./simulate.js";
-export type { ClientsOptions, ReachableNode } from "./workloads/clients.js";
-export { forgetfulRegisters, Registers, registers } from "./workloads/registers.js";
+export { forgetfulRegisters, registers } from "./workloads/registers.js";
 export type {
   ClientOperation,
   ClientView,
@@ -77,4 +64,4 @@ export type {
   Workload,
   WriteOperation,
 } from "./workloads/workload.js";
-export { Finding, type RunReport, World, type WorldOptions } from "./world.js";
+export { Finding, type RunReport, World } from "./world.js";

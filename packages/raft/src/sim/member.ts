@@ -19,7 +19,7 @@ export interface NodeInstance<Machine extends StateMachine> {
   failed: boolean;
 }
 
-/** @internal One node. Its disk outlives its processes. */
+/** One node. Its disk outlives its processes. */
 export interface Member<Machine extends StateMachine> {
   readonly place: number;
   readonly name: string;

@@ -46,7 +46,7 @@ const NAMES: { readonly [Name in keyof SimulationOptions<StateMachine>]-?: true 
   slowNetworks: true,
 };
 const OPTION_NAMES = Object.keys(NAMES);
-const WORKLOAD_NAMES = ["name", "stateMachine", "deploys", "operation", "model", "invariant", "program", "eventually", "owed"];
+const WORKLOAD_NAMES = ["name", "stateMachine", "deploys", "operation", "model", "invariant", "program", "eventually"];
 
 /** A failure, and the plan that reproduces it. */
 export interface SimulationFailure {
@@ -60,8 +60,6 @@ export interface SimulationFailure {
   readonly timeline: readonly string[];
   /** The commands that were applied before the failure, with their arguments and results. Limited to the last 1,000. */
   readonly commands: readonly string[];
-  /** @deprecated Use `timeline`. */
-  readonly story: readonly string[];
 }
 
 /** What a simulation did and found. */
@@ -131,7 +129,7 @@ export function explainFinding<Machine extends StateMachine, State>(
   };
   const { plan } = shrink(finding.plan, finding, fails, maxRuns);
   const explained = explainPlan(plan, workload);
-  return { seed: finding.plan.seed, complaint: finding.complaint, ...explained, story: explained.timeline };
+  return { seed: finding.plan.seed, complaint: finding.complaint, ...explained };
 }
 
 /** Runs a failing plan once more and describes what happens. `trace` gets every step (docs/reference/trace-format.md). */

@@ -58,7 +58,7 @@ const FASTEST_CLOCK = 50_000;
 const CALM_WRITES = 10;
 const MODEL_STEPS = 2_000_000;
 
-/** @internal Options of a world. */
+/** Options of a world. */
 export interface WorldOptions<Machine extends StateMachine, State> {
   readonly plan: Plan;
   readonly workload: Workload<Machine, State>;
@@ -72,10 +72,8 @@ export interface WorldOptions<Machine extends StateMachine, State> {
   readonly withReference?: boolean;
   /** Called with a description of every fault and what follows from it. */
   readonly report?: (at: Micros, text: string) => void;
-  /** @internal Collects commands and states for a failure report. */
+  /** Collects commands and states for a failure report. */
   readonly evidence?: Evidence;
-  /** @deprecated Use `report`. */
-  readonly told?: (at: Micros, text: string) => void;
 }
 
 /** The statistics of a run that passed. */
@@ -142,7 +140,7 @@ export class World<Machine extends StateMachine, State> {
   #healed: { core: readonly Member<Machine>[]; readonly away: Map<Member<Machine>, () => void> } | null = null;
 
   constructor(options: WorldOptions<Machine, State>) {
-    const { workload, withoutSync = false, observers = [], report = options.told } = options;
+    const { workload, withoutSync = false, observers = [], report } = options;
     const codes = codesOf(workload);
     this.#isVersioned = codes.some(({ version }) => version > 0);
     const plan = planOf(options.plan, workload, this.#isVersioned);
@@ -320,9 +318,8 @@ export class World<Machine extends StateMachine, State> {
     );
     this.#rollout.complete((what, isDone) => this.#waitFor(what, isDone));
     compareStates(this.#cluster, this.#applyOrder, (complaint) => this.#fail(complaint));
-    const { eventually, owed } = this.#workload;
+    const { eventually } = this.#workload;
     if (eventually !== undefined) this.#waitFor(eventually.what, eventually.holds);
-    if (owed !== undefined) this.#waitFor(owed.what, owed.isPaid);
   }
 
   /** A random quorum of every configuration that may be in force, not much larger than necessary. */

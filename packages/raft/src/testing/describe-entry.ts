@@ -6,7 +6,7 @@ import { isPartEntry } from "../machine/classic/versioned-markers.js";
 import { splitCommand } from "../machine/values/messages.js";
 import { describeCommand } from "../machine/versioned/entries.js";
 import { decodeSessionEntry } from "../runtime/group/session-table/request.js";
-import { memberName } from "../runtime/index.js";
+import { memberName } from "../runtime/member-id.js";
 
 const MAX_LENGTH = 80;
 

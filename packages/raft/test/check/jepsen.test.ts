@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { parseJepsenEdn, parseJepsenLog } from "../../src/check/formats/jepsen.js";
 import {
   casRegister,
   checkHistory,
@@ -8,8 +9,6 @@ import {
   multiRegister,
   type Operation,
   parseHistory,
-  parseJepsenEdn,
-  parseJepsenLog,
   register,
 } from "../../src/check/index.js";
 

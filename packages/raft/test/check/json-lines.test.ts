@@ -1,5 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { HistoryError, type Operation, parseHistory, parseJsonLines, printJsonLines } from "../../src/check/index.js";
+import { parseJsonLines } from "../../src/check/formats/json-lines.js";
+import { HistoryError, type Operation, parseHistory } from "../../src/check/index.js";
+import { printJsonLines } from "./print-json-lines.js";
 import { type Kind, randomHistory } from "./random-histories.js";
 
 function lines(...events: readonly object[]): string {

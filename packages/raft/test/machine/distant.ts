@@ -1,7 +1,7 @@
 /** A test cluster whose members are in different regions. */
 import { onTestFinished } from "vitest";
 import type { StateMachine } from "../../src/index.js";
-import { FAIR_WEATHER } from "../../src/sim/index.js";
+import { FAIR_WEATHER } from "../../src/sim/ports/virtual-network.js";
 import { createTestCluster, type TestClusterOptions } from "../../src/testing.js";
 
 export const ROUND_TRIP_MS = 30;

@@ -5,7 +5,7 @@ import { openReplica, type Replica, type ReplicaOptions } from "../../src/index.
 import { createLookup, findOwnAddress } from "../../src/platform/discovery/discover.js";
 import { completed } from "../../src/platform/discovery/dns-complete.js";
 import type { Discover } from "../../src/runtime/discovery/options.js";
-import { appendCommand, NumberList } from "../../src/sim/deployment/number-list.js";
+import { appendCommand, NumberList } from "../sim/deployment/number-list.js";
 
 const processes = new Processes();
 const dns = await startDnsServer();

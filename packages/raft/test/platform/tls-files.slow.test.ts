@@ -1,7 +1,7 @@
 import { rmSync, truncateSync, writeFileSync } from "node:fs";
 import { type Authority, type Certificate, CertificateFolder, replaceFile } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import { TlsCredentials } from "../../src/platform/tls/index.js";
+import { TlsCredentials } from "../../src/platform/tls/credentials.js";
 
 const DAY_MS = 86_400_000;
 const folder = new CertificateFolder();

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Certificate, CertificateFolder } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { TlsCredentials } from "../../src/platform/tls/index.js";
+import { TlsCredentials } from "../../src/platform/tls/credentials.js";
 import { normalizedPem } from "../../src/platform/tls/pem.js";
 
 const folder = new CertificateFolder();

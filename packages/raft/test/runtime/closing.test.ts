@@ -5,7 +5,7 @@ import { submitProposal, submitRead } from "../../src/runtime/group/requests.js"
 import { BodyWriter } from "../../src/runtime/group/snapshots/snapshot-body.js";
 import { scanDirectory } from "../../src/runtime/offline/scan-directory.js";
 import type { DiskFile, DiskResult } from "../../src/runtime/ports.js";
-import { runSync } from "../../src/sim/crash-points/run-sync.js";
+import { runSync } from "../sim/crash-points/run-sync.js";
 import { BytesDisk, HeldDisk } from "./log/bytes-disk.js";
 import { entry as entryAt } from "./log/log-harness.js";
 import { NodeHarness, POISON } from "./node-harness.js";

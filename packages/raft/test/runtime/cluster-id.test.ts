@@ -1,7 +1,6 @@
 /** Each initial member derives the cluster ID independently, so all members and all releases must compute the same ID. */
 import { expect, test } from "vitest";
-import { hexadecimal } from "../../src/runtime/cluster-id.js";
-import { clusterIdOf } from "../../src/runtime/index.js";
+import { clusterIdOf, hexadecimal } from "../../src/runtime/cluster-id.js";
 
 const idOf = (...of: Parameters<typeof clusterIdOf>): string => hexadecimal(clusterIdOf(...of));
 

@@ -1,6 +1,7 @@
 /** A static cluster must tell a member that has moved from a process that runs on a copy of its data directory. */
 import { expect, test } from "vitest";
-import { checkNodeOptions, type Founder, NodeHost } from "../../src/runtime/index.js";
+import { checkNodeOptions } from "../../src/runtime/api/options.js";
+import { type Founder, NodeHost } from "../../src/runtime/index.js";
 import { SeededRandom } from "../../src/sim/ports/random.js";
 import { VirtualClock } from "../../src/sim/ports/virtual-clock.js";
 import { VirtualDisk } from "../../src/sim/ports/virtual-disk.js";

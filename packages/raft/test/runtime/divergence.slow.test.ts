@@ -5,13 +5,8 @@ import { BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "../../src/runtime/group/diverg
 import { ResultChecksums, UNKNOWN } from "../../src/runtime/group/divergence/result-checksums.js";
 import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange, submitTransfer } from "../../src/runtime/group/requests.js";
-import {
-  type CommittedEntry,
-  type Divergence,
-  openClientSession,
-  type RaftNodeOptions,
-  withChecksums,
-} from "../../src/runtime/index.js";
+import { openClientSession } from "../../src/runtime/group/sessions/client-session.js";
+import { type CommittedEntry, type Divergence, type RaftNodeOptions, withChecksums } from "../../src/runtime/index.js";
 import { Peers } from "../../src/runtime/process/peers.js";
 import { decodePayload } from "../../src/runtime/wire/payload.js";
 import { Endpoint } from "../../src/sim/ports/virtual-endpoint.js";

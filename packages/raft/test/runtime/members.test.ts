@@ -4,13 +4,13 @@
  */
 import { describe, expect, test } from "vitest";
 import type { Heartbeat } from "../../src/core/index.js";
+import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import { MessageSender } from "../../src/runtime/group/peers/message-sender.js";
-import { checkNodeOptions } from "../../src/runtime/index.js";
 import { memberId, memberName } from "../../src/runtime/member-id.js";
 import type { PeerHello, Transport } from "../../src/runtime/ports.js";
 import { Peers } from "../../src/runtime/process/peers.js";
 import { bootstrapConfiguration, StaticBootstrap } from "../../src/runtime/process/static-bootstrap.js";
-import { STOPPED_CLOCK } from "../../src/sim/crash-points/run-sync.js";
+import { STOPPED_CLOCK } from "../sim/crash-points/run-sync.js";
 import { Tally } from "./virtual-nodes.js";
 
 const INITIAL_MEMBERS = ["a", "b", "c"].map((name) => ({ name, address: `${name}:1` }));

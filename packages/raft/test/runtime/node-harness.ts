@@ -3,12 +3,12 @@
  * advances the clock and acts as the peers. Nothing runs between two statements of a test.
  */
 import type { Message } from "../../src/core/index.js";
+import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import type { NodeOptions } from "../../src/runtime/index.js";
 import {
   type Clock,
   type CommittedEntry,
-  checkNodeOptions,
   type Disk,
   type DiskFile,
   type NodeEvent,

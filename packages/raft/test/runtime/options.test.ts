@@ -1,8 +1,8 @@
 /** The range and default in each option's doc comment must match its validation. */
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import type { RaftNodeOptions } from "../../src/runtime/index.js";
-import { checkNodeOptions } from "../../src/runtime/index.js";
 
 const OPTIONS: RaftNodeOptions = {
   id: "a",

@@ -171,12 +171,6 @@ test("an abandoned proposal is released without waiting for its index to be appl
   expect([patient.told, later.told]).toEqual([["done at 7/2"], ["notLeader, not-executed"]]);
 });
 
-test("the deprecated bytesAwaiting counts what was forwarded to one member since a given time", () => {
-  const { proposals } = three();
-  const counts = [proposals.bytesAwaiting("a", 0), proposals.bytesAwaiting("a", 1), proposals.bytesAwaiting("b", 0)];
-  expect(counts).toEqual([proposal().proposal.command.length, 0, 0]);
-});
-
 test.each([
   ["an urgent command", true, URGENT_CALLER],
   ["a keep-alive", true, KEEP_ALIVE_CALLER],

@@ -5,7 +5,9 @@ import type { CommittedEntry } from "../../src/runtime/api/state-machine.js";
 import { createNodeApi } from "../../src/runtime/facade/node-api.js";
 import { submitProposal, submitRead } from "../../src/runtime/group/requests.js";
 import { NodeHost, type RaftError } from "../../src/runtime/index.js";
-import { Registers, Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "../../src/sim/index.js";
+import { Scheduler, SeededRandom, VirtualClock, VirtualDisk } from "../../src/sim/index.js";
+import { VirtualNetwork } from "../../src/sim/ports/virtual-network.js";
+import { Registers } from "../../src/sim/workloads/registers.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { ListMachine, NodeHarness } from "./node-harness.js";
 

@@ -2,7 +2,8 @@
 import { describe, expect, test } from "vitest";
 import type { Progress } from "../../src/core/index.js";
 import { submitRead } from "../../src/runtime/group/requests.js";
-import { memberName, type NodeEvent, type RaftNodeOptions } from "../../src/runtime/index.js";
+import type { NodeEvent, RaftNodeOptions } from "../../src/runtime/index.js";
+import { memberName } from "../../src/runtime/member-id.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 /** With these options, a snapshot has a few hundred bytes and takes about a dozen chunks. */

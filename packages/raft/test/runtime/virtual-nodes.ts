@@ -1,15 +1,15 @@
 /** A cluster of single-group nodes that count their commands, in a virtual world. */
 import type { Index } from "../../src/core/index.js";
+import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import {
-  checkNodeOptions,
-  memberName,
   NodeHost,
   type ProposeResult,
   type RaftError,
   type RaftNodeOptions,
   type StateMachine,
 } from "../../src/runtime/index.js";
+import { memberName } from "../../src/runtime/member-id.js";
 import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "./virtual-world.js";
 
 /** Counts the commands that it applies. */

@@ -5,12 +5,12 @@
  */
 import type { NodeEvent } from "../../src/runtime/index.js";
 import type { HeapGauge, Ports } from "../../src/runtime/ports.js";
-import { addressOf } from "../../src/sim/crash-points/virtual-node.js";
 import { SeededRandom } from "../../src/sim/ports/random.js";
 import { Scheduler } from "../../src/sim/ports/scheduler.js";
 import { VirtualClock } from "../../src/sim/ports/virtual-clock.js";
 import { VirtualDisk } from "../../src/sim/ports/virtual-disk.js";
 import { VirtualNetwork, type WatchedTransport } from "../../src/sim/ports/virtual-network.js";
+import { addressOf } from "../sim/crash-points/virtual-node.js";
 
 export const SECOND = 1_000_000;
 

@@ -5,7 +5,8 @@
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { drawPlan, Finding, Registers, type RunReport, registers, runPlan, type Workload } from "../../src/sim/index.js";
+import { drawPlan, Finding, type RunReport, registers, runPlan, type Workload } from "../../src/sim/index.js";
+import { Registers } from "../../src/sim/workloads/registers.js";
 
 const SEEDS = [1, 2, 3, 4, 5, 6];
 

@@ -1,7 +1,8 @@
 /** The virtual network and clocks: connections preserve order, partitions delay messages, and faults drop messages. */
 import { expect, test } from "vitest";
 import type { Hello, TransportHandler } from "../../src/runtime/ports.js";
-import { FAIR_WEATHER, type NetworkWeather, Scheduler, SeededRandom, VirtualClock, VirtualNetwork } from "../../src/sim/index.js";
+import { type NetworkWeather, Scheduler, SeededRandom, VirtualClock } from "../../src/sim/index.js";
+import { FAIR_WEATHER, VirtualNetwork } from "../../src/sim/ports/virtual-network.js";
 
 interface Side {
   readonly transport: ReturnType<VirtualNetwork<number>["attach"]>;

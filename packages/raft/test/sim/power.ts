@@ -1,6 +1,7 @@
 /** Runs half of the power-loss seeds, so that two processes can run in parallel. The clusters have no other faults. */
 import { expect } from "vitest";
-import { drawPlan, type Plan, type RunReport, registers, World } from "../../src/sim/index.js";
+import { drawPlan, type Plan, type RunReport, registers } from "../../src/sim/index.js";
+import { World } from "../../src/sim/world.js";
 
 const seeds = Number(process.env["POWER_SEEDS"] ?? 20);
 export const firstSeed = Number(process.env["POWER_FIRST_SEED"] ?? 1);

@@ -1,7 +1,8 @@
 /** The simulator's own plans, with every kind of fault. `npm run simulate` runs more seeds. */
 import { sampled } from "@quorate/test-support";
 import { expect, test } from "vitest";
-import { drawPlan, registers, World } from "../../src/sim/index.js";
+import { drawPlan, registers } from "../../src/sim/index.js";
+import { World } from "../../src/sim/world.js";
 
 const SEEDS = sampled(Array.from({ length: 20 }, (_, index) => index + 1));
 

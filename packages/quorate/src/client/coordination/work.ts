@@ -184,16 +184,6 @@ export class Work {
     this.#onces.notify({ reason, label: this.label, holder, refusesOnce: isClose });
   }
 
-  /** @deprecated Use `notify`. */
-  tell(reason: unknown): void {
-    this.notify(reason);
-  }
-
-  /** @deprecated The reasons with which this function and its running callers were told to stop. */
-  get stopsWithCallers(): unknown[] {
-    return [...this.#stops, ...(this.#caller?.running?.stopsWithCallers ?? [])];
-  }
-
   /** Tells the innermost running function that `close` has ended one of its calls, once its `once` functions allow that. */
   notifyOfClose(reason: unknown): void {
     afterGraces(this.#nestedGraces, () => this.running?.notify(reason));

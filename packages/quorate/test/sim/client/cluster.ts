@@ -1,7 +1,8 @@
 /** Three members with the real node, state machine and services, on the simulator's disks and network. */
 import { openRaftNode, type RaftNode } from "@quorate/raft";
-import { importState, runTask } from "@quorate/raft/runtime";
 import { VirtualDisk, VirtualNetwork } from "@quorate/raft/sim";
+import { importState } from "../../../../raft/src/runtime/offline/migrate.js";
+import { runTask } from "../../../../raft/src/runtime/task.js";
 import { Backend, createServices } from "../../../src/api/index.js";
 import { LocalChannel } from "../../../src/embedded/local-channel.js";
 import type { Routes } from "../../../src/server/index.js";

@@ -34,7 +34,7 @@ export interface JepsenOptions extends PairingOptions {
 
 const TYPES: readonly string[] = ["invoke", "ok", "fail", "info"];
 
-/** @internal Throws a `HistoryError` that names the line. */
+/** Throws a `HistoryError` that names the line. */
 export function parseJepsenEdn(text: string, options: JepsenOptions = {}): Operation[] {
   const events: HistoryEvent[] = [];
   let firstInvocation: number | null = null;
@@ -55,7 +55,7 @@ export function parseJepsenEdn(text: string, options: JepsenOptions = {}): Opera
   return operationsOf(events, firstInvocation, options);
 }
 
-/** @internal Throws a `HistoryError` that names the line. */
+/** Throws a `HistoryError` that names the line. */
 export function parseJepsenLog(text: string, options: JepsenOptions = {}): Operation[] {
   const events: HistoryEvent[] = [];
   let firstInvocation: number | null = null;

@@ -15,13 +15,13 @@ import { HistoryError, type Operation } from "../history.js";
 import { type Model, type Simplified, unknownFunction } from "./model.js";
 import { type Footprint, simplifyByObservation } from "./observation.js";
 
-/** @internal A value and the revision of its write. */
+/** A value and the revision of its write. */
 export interface Versioned {
   readonly value: string;
   readonly revision: number;
 }
 
-/** @internal The input of a `cas`: it succeeds if the register has the expected revision. */
+/** The input of a `cas`: it succeeds if the register has the expected revision. */
 export interface VersionedSwap {
   readonly expected: number;
   readonly value: string;

@@ -12,7 +12,6 @@ export interface Preference {
   rank(id: MemberId): number;
 }
 
-/** @internal */
 export interface Successor {
   readonly id: MemberId;
   readonly matchIndex: Index;

@@ -46,7 +46,7 @@ export type TransferRefusal =
 /** Why a leadership transfer ended. `steppedDown` usually means that the target was elected. */
 export type TransferEnd = "steppedDown" | "timedOut" | "targetLost";
 
-/** @internal True during a leadership transfer, when no commands or configurations may be appended. */
+/** True during a leadership transfer, when no commands or configurations may be appended. */
 export function isTransferring(state: RaftState): boolean {
   return state.leadership !== null && state.leadership.transfer !== null;
 }

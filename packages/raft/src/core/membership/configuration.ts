@@ -24,10 +24,10 @@ export interface StagedChange {
   readonly demote: readonly MemberId[];
 }
 
-/** @internal The ID suffix of a member that has not connected yet. A real ID ends in the member's incarnation. */
+/** The ID suffix of a member that has not connected yet. A real ID ends in the member's incarnation. */
 export const UNHEARD = "#0000000000000000";
 
-/** @internal Whether the id stands for a member that has not started yet and is known by its address alone. */
+/** Whether the id stands for a member that has not started yet and is known by its address alone. */
 export function isPlaceholder(id: MemberId): boolean {
   return id.endsWith(UNHEARD);
 }

@@ -26,7 +26,7 @@ export type MembershipChange =
   /** Whether leaders may answer reads from a lease. */
   | { readonly kind: "leases"; readonly on: boolean };
 
-/** @internal `abandon` cancels the staged change, and removes its learners in the same entry. It cannot be forwarded. */
+/** `abandon` cancels the staged change, and removes its learners in the same entry. It cannot be forwarded. */
 export type LeaderChange = MembershipChange | { readonly kind: "abandon" };
 
 /** Why a membership change was refused. */

@@ -26,7 +26,7 @@ export function isJoint(configuration: Configuration): boolean {
   return configuration.votersOutgoing.length > 0;
 }
 
-/** @internal Everyone who gets the log: voters of both sets and learners, each once, sorted. */
+/** Everyone who gets the log: voters of both sets and learners, each once, sorted. */
 export function replicationTargets(configuration: Configuration): readonly MemberId[] {
   return [...new Set([...configuration.voters, ...configuration.votersOutgoing, ...configuration.learners])].sort();
 }
@@ -34,7 +34,6 @@ export function replicationTargets(configuration: Configuration): readonly Membe
 /**
  * The highest value that a quorum has reached, such as a matchIndex, a read round or a time of last contact. 0 if there are no
  * voters.
- * @internal
  */
 export function quorumValue(configuration: Configuration, valueAt: (id: MemberId) => number): number {
   const incoming = majorityValue(configuration.voters, valueAt);
@@ -42,7 +41,7 @@ export function quorumValue(configuration: Configuration, valueAt: (id: MemberId
   return Math.min(incoming, majorityValue(configuration.votersOutgoing, valueAt));
 }
 
-/** @internal Whether the voters that satisfy `predicate` form a quorum. False if there are no voters. */
+/** Whether the voters that satisfy `predicate` form a quorum. False if there are no voters. */
 export function hasQuorum(configuration: Configuration, predicate: (id: MemberId) => boolean): boolean {
   return quorumValue(configuration, (id) => (predicate(id) ? 1 : 0)) === 1;
 }
@@ -54,16 +53,16 @@ function majorityValue(voters: readonly MemberId[], valueAt: (id: MemberId) => n
   return values[majority(voters.length) - 1] ?? 0;
 }
 
-/** @internal The outcome of an election, given the votes so far. */
+/** The outcome of an election, given the votes so far. */
 export type VoteOutcome = "won" | "lost" | "pending";
 
-/** @internal The state of an election, given the responses so far (true: granted). */
+/** The state of an election, given the responses so far (true: granted). */
 export function voteOutcome(configuration: Configuration, votes: ReadonlyMap<MemberId, boolean>): VoteOutcome {
   if (hasQuorum(configuration, (id) => votes.get(id) === true)) return "won";
   return hasQuorum(configuration, (id) => votes.get(id) !== false) ? "pending" : "lost";
 }
 
-/** @internal Whether this member is a quorum by itself. Learners do not count. */
+/** Whether this member is a quorum by itself. Learners do not count. */
 export function isSoleVoter({ voters, votersOutgoing }: Configuration, id: MemberId): boolean {
   return voters.length > 0 && [...voters, ...votersOutgoing].every((voter) => voter === id);
 }

@@ -22,7 +22,7 @@ interface TicketRun {
 /** The number of entries packed at a time. */
 const PACKED_TOGETHER = 256;
 
-/** @internal The in-memory log, which also tracks which entries are durable. */
+/** The in-memory log, which also tracks which entries are durable. */
 export class RaftLog {
   #start: LogPosition;
   /** The oldest entries, which have been applied. */

@@ -18,7 +18,7 @@ import { type ControlCall, callNode } from "./service.js";
 import { type LocalListener, listenAt } from "./socket-file.js";
 import type { Target } from "./targets.js";
 
-/** @internal Further connections are closed at once, because each takes one of the application's file descriptors. */
+/** Further connections are closed at once, because each takes one of the application's file descriptors. */
 export const MAX_CONTROL_CONNECTIONS = 16;
 /** The socket is created later after these errors, which can end without a restart. */
 const SHORTAGES: ReadonlySet<string | undefined> = new Set(["EMFILE", "ENFILE", "ENOSPC", "EDQUOT"]);

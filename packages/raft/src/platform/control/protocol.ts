@@ -8,19 +8,18 @@
 import type { LeaderHint, Outcome, Retry } from "../../runtime/api/errors.js";
 import type { NodeStatus, PeerStatus } from "../../runtime/api/node.js";
 import type { ErrorSubject } from "../../runtime/api/structured-error.js";
-import type { PlacementStatus, RaftHostStatus } from "../../runtime/index.js";
+import type { RaftHostStatus } from "../../runtime/facade/raft-host.js";
+import type { PlacementStatus } from "../../runtime/host/placement/status.js";
 
 /**
- * @internal The socket's name in the data directory. It has the one number that the directory lock never uses, so programs that skip
+ * The socket's name in the data directory. It has the one number that the directory lock never uses, so programs that skip
  * the lock's sockets skip this one too. After a kill, the next owner of the lock removes it, even in an older release.
  */
 export const CONTROL_SOCKET = "lock.0";
 
 export const MEMBERSHIP_METHODS = ["add", "remove", "replace", "promote", "demote", "readdress", "cancel", "wait"] as const;
-/** @internal */
 export type MembershipMethod = (typeof MEMBERSHIP_METHODS)[number];
 
-/** @internal */
 export interface ControlRequest<Extra extends string = "describe" | "readiness" | "retire" | "cancelRetirement"> {
   /**
    * `describe` returns a `Description`. If it gets a timeout, a host also locates the groups of which it is not a member. `readiness`
@@ -35,7 +34,7 @@ export interface ControlRequest<Extra extends string = "describe" | "readiness" 
   readonly group?: string | undefined;
 }
 
-/** @internal The last reply of a call has no item. */
+/** The last reply of a call has no item. */
 export interface ControlReply {
   /** An event, a chunk of a backup in base64, or the progress of a membership change or a retirement. */
   readonly item?: unknown;
@@ -45,7 +44,6 @@ export interface ControlReply {
   readonly error?: ErrorData;
 }
 
-/** @internal */
 export interface Description {
   readonly status: NodeStatus;
   /** Absent unless the members use certificates. */
@@ -65,7 +63,6 @@ export interface Description {
   readonly placement?: PlacementStatus | undefined;
 }
 
-/** @internal */
 export interface ErrorData extends ErrorSubject {
   readonly name: "RaftError" | "StoreError";
   readonly code: string;
@@ -75,7 +72,6 @@ export interface ErrorData extends ErrorSubject {
   readonly leader: LeaderHint | null;
 }
 
-/** @internal */
 export function dataOfError(error: Omit<ErrorData, "leader"> & Partial<ErrorData>): ErrorData {
   const { name, code, message, outcome, retry, reason, option, leader = null } = error;
   // Other values may not survive the encoding.

@@ -2,7 +2,7 @@
 import type { RaftNode } from "../../runtime/api/node.js";
 import { type ControlReply, type ControlRequest, MEMBERSHIP_METHODS } from "./protocol.js";
 
-/** @internal The replies of one call, with backpressure. The framing calls `drained` and `ended`. */
+/** The replies of one call, with backpressure. The framing calls `drained` and `ended`. */
 export class ControlCall<Reply extends ControlReply = ControlReply> {
   readonly #write: (json: string) => boolean;
   readonly #ended = new AbortController();
@@ -53,7 +53,7 @@ export class ControlCall<Reply extends ControlReply = ControlReply> {
 
 export type ControlledNode = Pick<RaftNode, "status" | "membership" | "backup" | "stepDown" | "transferLeadership">;
 
-/** @internal Resolves with the result of the call. `unsupported` creates the error for a method of a later release. */
+/** Resolves with the result of the call. `unsupported` creates the error for a method of a later release. */
 export async function callNode(
   node: ControlledNode,
   { method, args = [], options }: ControlRequest<string>,

@@ -21,7 +21,6 @@ function addressOf(file: string): { readonly path: string; readonly dispose: () 
   return { path: join(path, basename(file)), dispose };
 }
 
-/** @internal */
 export interface LocalListener {
   /** The listener no longer keeps the process alive. */
   unref(): void;
@@ -30,7 +29,7 @@ export interface LocalListener {
 }
 
 /**
- * @internal The caller must hold the lock that guards this socket, because a socket that a killed process left behind is replaced.
+ * The caller must hold the lock that guards this socket, because a socket that a killed process left behind is replaced.
  * With `isPrivate`, only this user can connect, even if others may enter the folder. Rejects with the system's error.
  */
 export async function listenAt(file: string, accept: (socket: Socket) => void, isPrivate = false): Promise<LocalListener> {
@@ -80,7 +79,7 @@ function quietly(remove: () => void): void {
   }
 }
 
-/** @internal Rejects with the system's error. */
+/** Rejects with the system's error. */
 export async function dialAt(file: string): Promise<Socket> {
   const { path, dispose } = addressOf(file);
   const socket = connect(path).on("error", () => socket.destroy());

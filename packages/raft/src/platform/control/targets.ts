@@ -2,20 +2,15 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import type { NodeReadiness } from "../../runtime/api/node.js";
+import type { ReplicaStatus } from "../../runtime/discovery/replica-host.js";
 import { checkReadinessOnce, hostWarningsOf } from "../../runtime/facade/node-api.js";
+import type { RaftHost, RaftHostStatus } from "../../runtime/facade/raft-host.js";
 import { SLICE_MICROS } from "../../runtime/group/shared/time-slices.js";
 import type { GroupRecord } from "../../runtime/host/group-files.js";
+import type { GroupHost } from "../../runtime/host/group-host.js";
 import { listOf } from "../../runtime/host/host-view.js";
 import type { GroupLocation } from "../../runtime/host/location.js";
-import {
-  type GroupHost,
-  RaftError,
-  type RaftHost,
-  type RaftHostStatus,
-  type RaftNode,
-  type ReplicaStatus,
-  type StateMachine,
-} from "../../runtime/index.js";
+import { RaftError, type RaftNode, type StateMachine } from "../../runtime/index.js";
 import type { Description } from "./protocol.js";
 import type { ControlledNode } from "./service.js";
 

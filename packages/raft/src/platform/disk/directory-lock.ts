@@ -19,7 +19,7 @@ import { join, resolve as resolvePath } from "node:path";
 import { watchFileIdentity } from "./file-identity.js";
 import { lockWithPipe } from "./windows.js";
 
-/** @internal A held lock on a directory. */
+/** A held lock on a directory. */
 export interface DirectoryLock {
   /** False once the path no longer leads to the locked directory, in which case another process can lock that path. */
   isIntact(): boolean;
@@ -30,7 +30,7 @@ export interface DirectoryLock {
 const MAX_SOCKET_PATH_BYTES = 103;
 const ATTEMPTS = 200;
 
-/** @internal Returns null if another process holds the lock. Throws if that cannot be determined. */
+/** Returns null if another process holds the lock. Throws if that cannot be determined. */
 export async function lockDirectory(directory: string): Promise<DirectoryLock | null> {
   if (process.platform === "win32") return lockWithPipe(directory);
   const { path: sockets, dispose } = shortPathTo(directory);
@@ -47,7 +47,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock | 
   }
 }
 
-/** @internal Whether a process holds the lock. It writes nothing, so it cannot keep a node from starting. False on Windows. */
+/** Whether a process holds the lock. It writes nothing, so it cannot keep a node from starting. False on Windows. */
 export async function isDirectoryLocked(directory: string): Promise<boolean> {
   if (process.platform === "win32") return false;
   const { path: sockets, dispose } = shortPathTo(directory);
@@ -57,7 +57,6 @@ export async function isDirectoryLocked(directory: string): Promise<boolean> {
 /**
  * A path to the directory that is short enough for socket addresses. The sockets themselves stay in the directory, so processes
  * exclude each other however they reach it.
- * @internal
  */
 export function shortPathTo(directory: string): { readonly path: string; readonly dispose: () => void } {
   const fits = (path: string): boolean => Buffer.byteLength(join(path, temporaryName())) <= MAX_SOCKET_PATH_BYTES;

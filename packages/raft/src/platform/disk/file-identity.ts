@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 /** Other errors, such as EIO, say nothing about what the path leads to. */
 const GONE: ReadonlySet<string | undefined> = new Set(["ENOENT", "ENOTDIR", "ESTALE"]);
 
-/** @internal Returns a function that reports whether the path still leads to the same inode as now. */
+/** Returns a function that reports whether the path still leads to the same inode as now. */
 export function watchFileIdentity(path: string): () => boolean {
   // Inode numbers can exceed 2^53.
   const original = statSync(path, { bigint: true });

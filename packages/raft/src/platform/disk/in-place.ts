@@ -12,7 +12,7 @@ import { createClock } from "../clock.js";
 import { createRandom } from "../random.js";
 import { createDisk, diskError } from "./disk.js";
 
-/** @internal Reports what `prepareRecovery` would keep and lose. A replica may be running in the directory. */
+/** Reports what `prepareRecovery` would keep and lose. A replica may be running in the directory. */
 export async function planRecoveryInPlace(
   directory: string,
   requestFor: (found: ScannedDirectory) => RecoveryRequest,
@@ -23,19 +23,19 @@ export async function planRecoveryInPlace(
   return { request, plan: planRecovery(found, request), member: found.owner as Owner };
 }
 
-/** @internal Rejects, and cancels an earlier preparation, if a server shows that the member's cluster works. */
+/** Rejects, and cancels an earlier preparation, if a server shows that the member's cluster works. */
 export function checkLeaderless(directory: string, member: Owner, statuses: readonly ServerStatus[]): Promise<void> {
   return promised(() => inPlace.checkLeaderless(createDisk(directory), member, statuses));
 }
 
-/** @internal Writes the new member for `finishRecovery`. A replica may be running in the directory. */
+/** Writes the new member for `finishRecovery`. A replica may be running in the directory. */
 export function prepareRecovery(directory: string, request: RecoveryRequest, rewrite?: StateRewrite): Promise<RecoveryMade> {
   const ports = { clock: createClock(), random: createRandom() };
   return promised(() => inPlace.prepareRecovery(createTreeDisk(directory), ports, request, rewrite));
 }
 
 /**
- * @internal Swaps in a prepared member, and keeps the old files in the subdirectory `previous`. `objection` may give a reason to
+ * Swaps in a prepared member, and keeps the old files in the subdirectory `previous`. `objection` may give a reason to
  * discard the member instead. Rejects if a member is waiting and the directory is in use: the lock may be free a moment later, and
  * the old member must not start then.
  */

@@ -1,7 +1,8 @@
 /** Formats a node's events as log lines. Most events are meant for programs and are not logged. */
 import type { MemberId, TransferEnd, VoteRefusal } from "../../core/index.js";
 import { describeDivergence } from "../../runtime/group/divergence/divergence.js";
-import { memberName, type NodeEvent } from "../../runtime/index.js";
+import type { NodeEvent } from "../../runtime/index.js";
+import { memberName } from "../../runtime/member-id.js";
 
 /** A log line, without the time and the member's name. */
 export interface EventLine {

@@ -1,7 +1,8 @@
 /** Connects a node to the application's logger. */
 import { shown } from "../../runtime/api/given-options.js";
 import { describeDivergence } from "../../runtime/group/divergence/divergence.js";
-import type { Group, GroupHost, NodeEvent, NodeLogger, StateMachine } from "../../runtime/index.js";
+import type { GroupHost } from "../../runtime/host/group-host.js";
+import type { Group, NodeEvent, NodeLogger, StateMachine } from "../../runtime/index.js";
 import { detached } from "../process/async-context.js";
 import { EventLog, type WriteLog } from "./event-log.js";
 

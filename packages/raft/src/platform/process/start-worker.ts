@@ -11,7 +11,6 @@ import type { Worker, WorkerOptions } from "node:worker_threads";
  * - `resolution`: only the hooks of Plug'n'Play, without which a project that uses it cannot locate our own modules.
  * - `environment`: also the environment variables, and the settings and loaders in NODE_OPTIONS.
  * - `preloads`: everything, because it imports the user's code, which may need any loader.
- * @internal
  */
 export type Inheritance = "nothing" | "resolution" | "environment" | "preloads";
 
@@ -25,7 +24,6 @@ const PLUG_AND_PLAY = /(^|[\\/=])\.pnp\.(c?js|loader\.mjs)$/;
 /**
  * Starts a thread. `start` passes the given options to `new Worker`, which stays with the caller, because bundlers follow only a
  * literal URL.
- * @internal
  */
 export function startWorker(needs: Inheritance, start: (inherited: Inherited) => Worker): Worker {
   if (needs === "preloads") return start({});

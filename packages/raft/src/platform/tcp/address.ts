@@ -6,7 +6,6 @@ export { formatAddress, type HostAndPort, isLocalhost, isLoopback, parseAddress 
 
 /**
  * Without a host, Node.js listens on "::" and falls back to 0.0.0.0 if the machine has no IPv6. With that host, it would fail.
- * @internal
  */
 export function listenOptions({ host, port }: HostAndPort): ListenOptions {
   return host === "::" ? { port } : { host, port };

@@ -43,7 +43,6 @@ export function dial(target: HostAndPort, { lookupTimeoutMs, connectTimeoutMs, a
 /**
  * A socket's `lookup` option, which rotates the records by `attempt`. Node.js uses the first address that accepts, which could be
  * the same frozen or partitioned process every time.
- * @internal
  */
 export function rotatingLookup(attempt: number, timeoutMs: number, onResolved?: (addresses: number) => void): LookupFunction {
   return (host, options, callback) => {

@@ -11,7 +11,7 @@ import { isEveryAddress } from "../../runtime/api/reachable-address.js";
 import { isLocalhost, isLoopback, parseAddress } from "./address.js";
 import { resolveName } from "./names.js";
 
-/** @internal Whether listening on `host` has bound a loopback address, although the host does not ask for one. */
+/** Whether listening on `host` has bound a loopback address, although the host does not ask for one. */
 export function isLoopbackByName(host: string, boundIp: string): boolean {
   return isIP(host) === 0 && !isLocalhost(host) && isLoopback(boundIp);
 }

@@ -4,7 +4,7 @@
 const WINDOW_MS = 60_000;
 const MAX_KEYS = 256;
 
-/** @internal Allows one warning per key per minute. */
+/** Allows one warning per key per minute. */
 export class WarningLimiter {
   readonly #now: () => number;
   /** When each key was last allowed, the oldest first. */

@@ -24,7 +24,7 @@ export interface AcceptorOptions {
   readonly protocols?: readonly string[];
 }
 
-/** @internal Callbacks for the possible results of accepting a connection. */
+/** Callbacks for the possible results of accepting a connection. */
 export interface Accepted {
   /**
    * The TLS handshake completed, and `inner` is the TLS socket. If `objection` is not null, it explains why the caller's
@@ -37,7 +37,7 @@ export interface Accepted {
   failed(reason: string): void;
 }
 
-/** @internal The objection to a caller without a certificate, if one is required. */
+/** The objection to a caller without a certificate, if one is required. */
 export const NO_CERTIFICATE = "it presented no certificate";
 const UNVERIFIED_SESSION =
   "it resumed a TLS session whose certificate is not known to be valid: it must reconnect with a full handshake";
@@ -45,7 +45,7 @@ const UNVERIFIED_SESSION =
 /** Shared by all acceptors, because Deno accepts a session ticket on every port of the process. */
 const verifiedChains = new VerifiedChains();
 
-/** @internal Negotiates TLS on connections that were accepted elsewhere. */
+/** Negotiates TLS on connections that were accepted elsewhere. */
 export class TlsAcceptor {
   readonly #credentials: TlsCredentials;
   readonly #asksForCertificate: boolean;

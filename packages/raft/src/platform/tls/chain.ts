@@ -33,7 +33,7 @@ const NEEDED = {
 /** Further certificates from the other side are ignored, which bounds the number of signature checks. */
 const MAX_PRESENTED = 10;
 const IS_DENO = "deno" in process.versions;
-/** @internal Whether this runtime's verification is repeated. Otherwise, nothing reads the `authorities` of a connection. */
+/** Whether this runtime's verification is repeated. Otherwise, nothing reads the `authorities` of a connection. */
 export const REPEATS_VERIFICATION = IS_DENO || "bun" in process.versions;
 
 /** Returns null on Node.js, whose own verdict stands. `peer` returns the other side's certificate, linked to its issuers. */

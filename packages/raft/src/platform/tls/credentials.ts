@@ -37,7 +37,7 @@ const POLL_INTERVAL_MS = 1000;
 /** Warnings are repeated daily, because a certificate may expire weeks later, while logs are often kept only for days. */
 const REPEAT_AFTER_MS = 86_400_000;
 
-/** @internal A certificate, its key and the trusted certificate authorities (CAs), reloaded when their files change. */
+/** A certificate, its key and the trusted certificate authorities (CAs), reloaded when their files change. */
 export class TlsCredentials {
   readonly #files: RestrictedTlsFiles;
   readonly #options: CredentialsOptions & { readonly field: string; readonly isMember: boolean; readonly patienceMs: number };
@@ -183,10 +183,5 @@ export class TlsCredentials {
     this.#lastWarning = message;
     this.#warnedAt = now;
     return message;
-  }
-
-  /** @deprecated Use `reloadIfChanged`. */
-  look(): Promise<string | null> {
-    return this.reloadIfChanged();
   }
 }

@@ -1,6 +1,5 @@
 /** Reads ASN.1's DER encoding one level at a time, so time and memory are linear in the input, however deeply it is nested. */
 
-/** @internal */
 export const Tag = {
   boolean: 0x01,
   integer: 0x02,
@@ -30,7 +29,7 @@ export interface Element {
 const LONG_TAG = 0x1f;
 const INDEFINITE_LENGTH = 0x80;
 
-/** @internal Splits bytes into consecutive elements. Throws a RangeError if one is incomplete. */
+/** Splits bytes into consecutive elements. Throws a RangeError if one is incomplete. */
 export function decodeAll(bytes: Buffer): readonly Element[] {
   const elements: Element[] = [];
   for (let at = 0; at < bytes.length; ) {
@@ -52,7 +51,7 @@ export function contentOf(element: Element | undefined, tag: number): Buffer {
   return element.content;
 }
 
-/** @internal Throws a RangeError unless the element is a sequence. */
+/** Throws a RangeError unless the element is a sequence. */
 export function fieldsOf(sequence: Element | undefined): readonly Element[] {
   return decodeAll(contentOf(sequence, Tag.sequence));
 }

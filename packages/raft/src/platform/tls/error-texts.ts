@@ -1,7 +1,7 @@
 /** Describes TLS errors as clauses about the remote side, such as "its certificate has expired". */
 import { MALFORMED } from "./extensions.js";
 
-/** @internal The message for a certificate from an untrusted CA. It is exported so that each caller can append its own remedy. */
+/** The message for a certificate from an untrusted CA. It is exported so that each caller can append its own remedy. */
 export const UNTRUSTED = "its certificate is not signed by a trusted CA";
 const REFUSED = "it rejected this side's certificate, or received none: provide one signed by a CA that it trusts";
 const OLD_PROTOCOL = "it does not support TLS 1.2 or newer";
@@ -54,13 +54,13 @@ export const WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID";
 /** A crash, a restart, a timeout, a proxy and a rejected certificate all look like this, so the message suggests no cause. */
 export const HANDSHAKE_CUT = "the connection was closed during the TLS handshake";
 
-/** @internal The message for a remote side that does not use TLS. */
+/** The message for a remote side that does not use TLS. */
 export const NO_TLS = "it does not speak TLS";
 /** OpenSSL reports these errors when it parses a plaintext server's response as a TLS record. */
 const NOT_TLS =
   /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|HTTP_REQUEST|RECORD_LAYER_FAILURE|wrong version number|packet length too long/;
 
-/** @internal Describes a TLS error. Returns null if the error is unrelated to TLS. */
+/** Describes a TLS error. Returns null if the error is unrelated to TLS. */
 export function tlsErrorText(error: Error): string | null {
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
   // The message already names the host and the certificate.

@@ -12,7 +12,7 @@ import { UNSUPPORTED_ALGORITHM } from "./error-texts.js";
 import { extensionsOf, MALFORMED, Usage } from "./extensions.js";
 import { certificatesIn, privateKeyIn } from "./pem.js";
 
-/** @internal The paths of the PEM files for TLS. */
+/** The paths of the PEM files for TLS. */
 export interface TlsFiles {
   /** A PEM file with this side's certificate and any intermediate certificates. */
   readonly certFile?: string;
@@ -26,7 +26,7 @@ export interface TlsFiles {
 export type RestrictedTlsFiles = TlsFiles & { readonly policy?: TlsPolicy };
 
 export const FILE_OPTIONS = ["certFile", "keyFile", "trustedCaFile"] as const;
-/** @internal The options that name a file. */
+/** The options that name a file. */
 export type FileOption = (typeof FILE_OPTIONS)[number];
 
 /** The contents of the files, with null for a file that was not specified. */

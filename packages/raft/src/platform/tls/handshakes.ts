@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { Server, TLSSocket } from "node:tls";
 import type { Accepted } from "./acceptor.js";
 
-/** @internal The first byte of a TLS handshake. */
+/** The first byte of a TLS handshake. */
 export const TLS_FIRST_BYTE = 0x16;
 
 /** The parts of a handshake that depend on how callers authenticate. */

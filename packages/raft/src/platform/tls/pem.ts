@@ -29,14 +29,14 @@ const CERTIFICATE_LABELS = new Set(["CERTIFICATE", "X509 CERTIFICATE"]);
 /** Matches binary (DER) data, which starts with an ASN.1 SEQUENCE tag. */
 const BINARY = /^0.*[\0\uFFFD]/s;
 
-/** @internal Decodes a text file as UTF-8, or as UTF-16 if it has that byte order mark. */
+/** Decodes a text file as UTF-8, or as UTF-16 if it has that byte order mark. */
 export function textOf(bytes: Uint8Array): string {
   const [first, second] = bytes;
   const encoding = first === 0xff && second === 0xfe ? "utf-16le" : first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
   return new TextDecoder(encoding).decode(bytes);
 }
 
-/** @internal The complete blocks of any PEM file, in the form that OpenSSL requires. Throws if a block may be commented out. */
+/** The complete blocks of any PEM file, in the form that OpenSSL requires. Throws if a block may be commented out. */
 export function normalizedPem(bytes: Uint8Array): string {
   const { blocks, unclear } = scan(textOf(bytes));
   if (unclear !== null) throw new Error(`the file ${unclear}`);

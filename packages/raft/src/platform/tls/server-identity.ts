@@ -20,7 +20,7 @@ export function serverNameOf(host: string): { readonly servername?: string } {
   return isIP(servername) === 0 ? { servername } : {};
 }
 
-/** @internal The TLS options that identify the server at `host`. `authorities` are the CAs of the `ca` option, if there is one. */
+/** The TLS options that identify the server at `host`. `authorities` are the CAs of the `ca` option, if there is one. */
 export function serverIdentity(
   host: string,
   authorities: readonly X509Certificate[] = [],
@@ -43,7 +43,6 @@ export function serverIdentity(
 /**
  * Checks that a server's certificate lists the dialed host name or IP address as a subject alternative name. As in etcd and other
  * Go programs, the common name is ignored.
- * @internal
  */
 export function checkServerName(host: string, { raw }: PeerCertificate): Error | undefined {
   const wrong = otherNames(host, new X509Certificate(raw));
@@ -54,7 +53,6 @@ export function checkServerName(host: string, { raw }: PeerCertificate): Error |
  * Returns null if the certificate lists the host, and otherwise a description that completes "its certificate …". The runtimes' own
  * checks of DNS names do not fit: `tls.checkServerIdentity` accepts the common name and partial wildcards, and on Deno, `checkHost`
  * accepts the common name too, but no wildcards.
- * @internal
  */
 export function otherNames(host: string, certificate: X509Certificate): string | null {
   const name = tlsNameOf(host);

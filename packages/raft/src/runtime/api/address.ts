@@ -9,7 +9,6 @@ export interface HostAndPort {
 /**
  * Parses `host:port`, where an IPv6 host is in brackets. Returns null if the address is invalid. Pass a `minPort` of 0 for an
  * address to listen on, where that port selects a free one.
- * @internal
  */
 export function parseAddress(address: string, minPort: 0 | 1 = 1): HostAndPort | null {
   const [, bracketed, host = bracketed, digits] = /^(?:\[([0-9a-fA-F:.]+)\]|([^:[\]\s]+)):(\d{1,5})$/.exec(address) ?? [];
@@ -17,7 +16,7 @@ export function parseAddress(address: string, minPort: 0 | 1 = 1): HostAndPort |
   return host === undefined || port < minPort || port > 65_535 ? null : { host, port };
 }
 
-/** @internal The inverse of `parseAddress`. */
+/** The inverse of `parseAddress`. */
 export function formatAddress({ host, port }: HostAndPort): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -6,7 +6,7 @@ import type { EventOptions, NodeEvent } from "./node.js";
 
 const LIMIT = 1024;
 
-/** @internal Leaves out the events that every command causes, for listeners that follow only the cluster's state. */
+/** Leaves out the events that every command causes, for listeners that follow only the cluster's state. */
 export const WITHOUT_COMMITS: EventOptions = { except: ["entriesAppended", "entriesDurable", "commitAdvanced"] };
 
 interface Listener {

@@ -2,12 +2,12 @@
 import { RaftError } from "./errors.js";
 import { type ErrorReason, type ErrorSubject, StructuredError, type Wording, worded } from "./structured-error.js";
 
-/** @internal Creates the error for an invalid option or argument. */
+/** Creates the error for an invalid option or argument. */
 export function invalid(message: string | Wording, subject: ErrorSubject = {}): RaftError {
   return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "never", ...subject });
 }
 
-/** @internal Creates an error whose message starts with the option's name, and continues with `problem`. */
+/** Creates an error whose message starts with the option's name, and continues with `problem`. */
 export function invalidOption(
   option: string,
   value: unknown,
@@ -37,7 +37,7 @@ export function asOpeningError(code: "dataDirectory" | "address", error: Error):
   return new RaftError(code, error.message, { outcome: "not-executed", retry: "never", cause: error, reason, value });
 }
 
-/** @internal Describes any value briefly, for use in an error message. */
+/** Describes any value briefly, for use in an error message. */
 export function shown(value: unknown): string {
   if (typeof value === "string") return quoted(value, 80);
   if (typeof value === "function") return value.name === "" ? "a function" : `the function ${value.name}`;
@@ -50,7 +50,6 @@ export function shown(value: unknown): string {
 /**
  * Like `shown`, but keeps a long path whole, because its end names the file. A text that is neither absolute nor has an extension
  * is still shortened, because it may be a key that was passed in place of its path.
- * @internal
  */
 export function shownPath(path: string | undefined): string {
   return path !== undefined && /^\/|\.\w{1,8}$/.test(path) ? quoted(path, 4096) : shown(path);
@@ -71,7 +70,6 @@ export function classOf(value: object): string | null {
  * Throws if `given` is not an object, or has a key that looks like a misspelling of an option that was not set. A misspelled
  * option would silently keep its default. Other unknown keys are allowed, because programs often spread a whole configuration
  * object into the options.
- * @internal
  */
 export function checkOptionNames(call: string, given: unknown, known: readonly string[], needed: string): void {
   if (typeof given !== "object" || given === null || Array.isArray(given))
@@ -108,7 +106,7 @@ function wordsOf(name: string): readonly string[] {
   return name.split(/(?=[A-Z])/).map((word) => word.toLowerCase());
 }
 
-/** @internal The Levenshtein distance between two strings. */
+/** The Levenshtein distance between two strings. */
 export function editDistance(one: string, other: string): number {
   let row = Array.from({ length: other.length + 1 }, (_, index) => index);
   for (const [line, letter] of Array.from(one).entries()) {

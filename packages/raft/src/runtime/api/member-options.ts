@@ -39,7 +39,7 @@ export const PEER_ALIASES: Aliases = [
 ];
 export const MEMBER_ALIASES: Aliases = [["name", "id"], ...PEER_ALIASES];
 
-/** @internal Parses "a=host:port,b=host:port". The names and addresses are validated with the other options. */
+/** Parses "a=host:port,b=host:port". The names and addresses are validated with the other options. */
 export function parseCluster(text: string): readonly Founder[] {
   return text.split(",").map((part) => {
     const [, name, address] = /^([^=]+)=(.+)$/s.exec(part.trim()) ?? [];

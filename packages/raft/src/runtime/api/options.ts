@@ -13,7 +13,7 @@ import type { Wording } from "./structured-error.js";
 
 const MEBIBYTE = 1024 * 1024;
 
-/** @internal The default, minimum and maximum of each numeric option. */
+/** The default, minimum and maximum of each numeric option. */
 export const NUMERIC_OPTIONS = {
   heartbeatIntervalMs: [100, 5, 60_000],
   electionTimeoutMs: [1000, 10, 600_000],
@@ -134,10 +134,7 @@ function checkText(field: string, value: unknown, part = ""): void {
   throw invalidPart(field, part, value, `is missing${wanted === undefined ? "" : `: ${wanted}`}`);
 }
 
-/**
- * Throws a RaftError unless `name` is a valid member name. `part` follows `field` in the message, as in "cluster: name".
- * @internal
- */
+/** Throws a RaftError unless `name` is a valid member name. `part` follows `field` in the message, as in "cluster: name". */
 export function checkName(field: string, name: string, part = ""): void {
   checkText(field, name, part);
   const length = utf8Length(field, name, part);
@@ -148,7 +145,7 @@ export function checkName(field: string, name: string, part = ""): void {
 /** The longest address that an encoded configuration can hold. */
 const MAX_ADDRESS_BYTES = 256;
 
-/** @internal Throws a RaftError unless `address` is a valid `host:port`. An IPv6 host must be in brackets. */
+/** Throws a RaftError unless `address` is a valid `host:port`. An IPv6 host must be in brackets. */
 export function checkAddress(field: string, address: string, part = ""): void {
   checkText(field, address, part);
   const wrong = (rule: string): Error => invalidPart(field, part, address, `is ${shown(address)}: ${rule}`);
@@ -159,7 +156,7 @@ export function checkAddress(field: string, address: string, part = ""): void {
 
 export const MAX_INITIAL_MEMBERS = 15;
 
-/** @internal Throws a RaftError unless `cluster` is a valid list of initial members. */
+/** Throws a RaftError unless `cluster` is a valid list of initial members. */
 export function checkCluster(cluster: readonly Founder[]): void {
   const example = '{ name: "a", address: "10.0.0.1:7400" }';
   const wrong = (problem: string): Error => invalidPart("cluster", "", cluster, problem);
@@ -181,7 +178,7 @@ export function checkCluster(cluster: readonly Founder[]): void {
   }
 }
 
-/** @internal Validates options and fills in defaults. `call` is the name of the public function, for error messages. */
+/** Validates options and fills in defaults. `call` is the name of the public function, for error messages. */
 export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"): NodeOptions {
   checkOptionNames(call, options, OPTION_NAMES, NEEDED);
   checkName("id", options.id);

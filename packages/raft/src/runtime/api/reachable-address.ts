@@ -7,7 +7,7 @@ import type { RaftNodeOptions } from "./node-options.js";
 /** The spellings of the wildcard host: 0.0.0.0, 0, [::], [0:0::0], [::ffff:0.0.0.0] and *. */
 const WILDCARD_HOST = /^(\*|0+(\.0+){0,3}|\[[0:]*:[0:]*\]|\[[0:]*:ffff:(0+(\.0+){3}|0+:0+)\])$/i;
 
-/** @internal Whether the address has a wildcard host, such as 0.0.0.0. */
+/** Whether the address has a wildcard host, such as 0.0.0.0. */
 export function isEveryAddress(address: string): boolean {
   return WILDCARD_HOST.test(address.slice(0, address.lastIndexOf(":")));
 }

@@ -9,7 +9,6 @@ const GENERATE_HINT = "generate one with: openssl rand -hex 32";
 /**
  * Returns the individual secrets, or throws a RaftError. `tlsOption` is the name of the peer TLS option if that is set too, and
  * null otherwise.
- * @internal
  */
 export function checkSecret(given: unknown, tlsOption: string | null): readonly [string, ...string[]] {
   if (tlsOption !== null)

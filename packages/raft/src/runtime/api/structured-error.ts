@@ -55,7 +55,7 @@ export type OptionNamer = (option: string) => string;
 /** A message that mentions options. It must pass the name of each one through `name`. */
 export type Wording = (name: OptionNamer) => string;
 
-/** @internal Words a message with the given option names, or by default with the options' own. */
+/** Words a message with the given option names, or by default with the options' own. */
 export function worded(message: string | Wording, name: OptionNamer = (option) => option): string {
   return typeof message === "string" ? message : message(name);
 }

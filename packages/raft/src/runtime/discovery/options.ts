@@ -78,7 +78,7 @@ const DAY_MS = 86_400_000;
 
 const EXAMPLE_OPTIONS = '{ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: () => new Counter() }';
 
-/** @internal The validated options of a replica. */
+/** The validated options of a replica. */
 export interface ReplicaSettings {
   /** Describes the options that were ignored. */
   readonly warnings: readonly string[];
@@ -98,7 +98,7 @@ export interface ReplicaSettings {
   readonly node: Omit<NodeOptions, "id" | "address">;
 }
 
-/** @internal Validates the options of a replica and fills in defaults. Throws a RaftError. */
+/** Validates the options of a replica and fills in defaults. Throws a RaftError. */
 export function checkReplicaOptions(options: ReplicaOptions, defaultName = "replica"): ReplicaSettings {
   checkOptionNames("openReplica", options, [...OPTION_NAMES, ...NAMES], EXAMPLE_OPTIONS);
   const { name = defaultName, address = null, discover: _discover, ...rest } = options;

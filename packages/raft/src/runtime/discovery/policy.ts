@@ -17,7 +17,7 @@ import type { MembershipChange } from "../../core/membership/membership-change.j
 import { hasQuorum, isJoint, majority } from "../../core/membership/quorum.js";
 import type { MemberId } from "../../core/types.js";
 
-/** @internal What the leader knows about one member. Each duration is null unless the member is in that state now. */
+/** What the leader knows about one member. Each duration is null unless the member is in that state now. */
 export interface MemberHealth {
   /** How long the member has been responsive and caught up without interruption. */
   readonly healthyMs: number | null;
@@ -27,7 +27,7 @@ export interface MemberHealth {
   readonly leavingMs: number | null;
 }
 
-/** @internal The leader's view of its cluster. */
+/** The leader's view of its cluster. */
 export interface ClusterView {
   /** The latest configuration, which must be committed. */
   readonly configuration: Configuration;
@@ -40,7 +40,7 @@ export interface ClusterView {
   readonly leader?: MemberId;
 }
 
-/** @internal The settings of the membership policy. */
+/** The settings of the membership policy. */
 export interface MembershipPolicy {
   /** The desired number of voters. */
   readonly voters: number;
@@ -58,15 +58,7 @@ const NO_MEMBERS = { kind: "members", add: [], addLearners: [], promote: [], dem
 /** A departing voter waits this many stabilization periods for a standby that is healthy, but not yet stable. */
 const STANDBY_WAIT_PERIODS = 1.5;
 
-/**
- * Returns the next membership change, or null if none is due.
- *
- * ```ts
- * const policy = { voters: 3, minVoters: 1, stabilizationMs: 2000, replaceAfterMs: 10_000 };
- * const change = planMembership({ configuration, health, candidates }, policy);
- * ```
- * @internal
- */
+/** Returns the next membership change, or null if none is due. */
 export function planMembership(view: ClusterView, policy: MembershipPolicy): MembershipChange | null {
   const { configuration } = view;
   if (isJoint(configuration) || !hasResponsiveMajority(view, configuration.voters)) return null;

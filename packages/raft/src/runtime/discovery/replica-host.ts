@@ -4,7 +4,7 @@
  * member (member.ts). Like a node, it runs on ports, so the simulator runs this same class.
  *
  * Discovery only says where to look. Membership changes only through the Raft log, with joint consensus, so safety needs only a
- * single initial configuration, which bootstrap.ts chooses. policy.ts states the leader's membership rules, and sim/deployment
+ * single initial configuration, which bootstrap.ts chooses. policy.ts states the leader's membership rules, and test/sim/deployment
  * tests all of this. The use of DNS for the bootstrap follows rqlite.
  */
 
@@ -35,10 +35,7 @@ import { type ClusterSeed, idOf, type ProbeResponse, type Report, requestCodec, 
 import { Relocation } from "./relocation.js";
 import { openReplicaFile, type ReplicaState, writeReplicaFile } from "./replica-file.js";
 
-/**
- * The I/O of a replica. Its transport is created later than the other ports, because its address may have to be discovered.
- * @internal
- */
+/** The I/O of a replica. Its transport is created later than the other ports, because its address may have to be discovered. */
 export interface ReplicaPorts extends Omit<Ports, "transport"> {
   readonly lookup: Lookup;
   /** Finds an address in the list that belongs to this machine and is not in use. The result is null if there is none. */
@@ -64,7 +61,7 @@ export interface ReplicaStatus {
   readonly bootstrapped: boolean;
 }
 
-/** @internal The callbacks of a replica. */
+/** The callbacks of a replica. */
 export interface ReplicaListener<Machine extends StateMachine> {
   /** The node was created, and is about to open. */
   created?(node: NodeHost<Machine>): void;
@@ -85,7 +82,7 @@ const LEAVING_TICKS = 20;
 const BOOTSTRAP_WARNING =
   "bootstrapping a NEW, EMPTY cluster, because no discovered replica has data. Unless this is the first start, ALL PREVIOUS DATA IS LOST: restore a backup. To make empty replicas wait instead, set bootstrap: false (--no-bootstrap) after the first start";
 
-/** @internal A replica, with callbacks in place of promises. */
+/** A replica, with callbacks in place of promises. */
 export class ReplicaHost<Machine extends StateMachine> {
   readonly #settings: ReplicaSettings;
   readonly #ports: ReplicaPorts;

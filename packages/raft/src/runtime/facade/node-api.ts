@@ -190,7 +190,7 @@ function failureOf(node: Group): Promise<RaftError> {
 }
 
 /**
- * @internal Writes a warning to a node's logger, and returns false if there is none. The warning is not published, because a node
+ * Writes a warning to a node's logger, and returns false if there is none. The warning is not published, because a node
  * without a leader would report it as the reason why it cannot serve.
  */
 export function logWarning(node: object, message: string): boolean {
@@ -204,24 +204,24 @@ function warnThroughLogger(group: Group, message: string): boolean {
 }
 
 /**
- * @internal Tells a node that its state has about `stateBytes`. If that is below half of its newest snapshot, it frees the space in
+ * Tells a node that its state has about `stateBytes`. If that is below half of its newest snapshot, it frees the space in
  * the background.
  */
 export function reclaimSpace(node: RaftNode<StateMachine>, stateBytes: number): void {
   GROUPS.get(node)?.running?.snapshots.earlySnapshots.request(stateBytes);
 }
 
-/** @internal The warnings about options that put the cluster at risk. Unlike some others, each needs an operator's attention. */
+/** The warnings about options that put the cluster at risk. Unlike some others, each needs an operator's attention. */
 export function hazardsOf(node: RaftNode<StateMachine>): readonly string[] {
   return GROUPS.get(node)?.hazards.warnings ?? [];
 }
 
-/** @internal The warnings of a group that its host also reports, for all its groups together. */
+/** The warnings of a group that its host also reports, for all its groups together. */
 export function hostWarningsOf(node: RaftNode<StateMachine>): readonly string[] {
   return GROUPS.get(node)?.hostWarnings ?? [];
 }
 
-/** @internal Like `node.readiness()`, but does not start the background check, which would keep an idle group awake for good. */
+/** Like `node.readiness()`, but does not start the background check, which would keep an idle group awake for good. */
 export async function checkReadinessOnce(node: RaftNode<StateMachine>, timeoutMs: number): Promise<NodeReadiness> {
   const group = GROUPS.get(node);
   if (group === undefined || group.isReady !== null) return node.readiness();

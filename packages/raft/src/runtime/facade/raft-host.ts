@@ -235,7 +235,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   close(options?: CloseOptions): Promise<void>;
 }
 
-/** @internal Creates a host without opening it. Throws a RaftError if an option is invalid. */
+/** Creates a host without opening it. Throws a RaftError if an option is invalid. */
 export function createGroupHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine>,
   makePorts: () => Ports,
@@ -276,7 +276,7 @@ export function createGroupHost<Machine extends StateMachine>(
 }
 
 /**
- * @internal Wraps a `GroupHost` in the promise-based `RaftHost` interface. `locate` finds a backup file, and `onMistake` also
+ * Wraps a `GroupHost` in the promise-based `RaftHost` interface. `locate` finds a backup file, and `onMistake` also
  * receives the warnings about the program's own calls.
  */
 export function createHostApi<Machine extends StateMachine>(

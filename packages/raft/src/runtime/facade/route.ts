@@ -33,22 +33,22 @@ export interface GroupRoute<Machine extends StateMachine = StateMachine> {
   readonly [MACHINE]?: Machine;
 }
 
-/** @internal Unlike a method, this key survives when a program spreads a route into another object, and stays out of its types. */
+/** Unlike a method, this key survives when a program spreads a route into another object, and stays out of its types. */
 export const QUERY: unique symbol = Symbol.for("quorate.routedQuery");
 
-/** @internal Runs a named query. A watch passes its previous result, and gets a response only once the result has changed. */
+/** Runs a named query. A watch passes its previous result, and gets a response only once the result has changed. */
 export type RoutedQuery = (
   message: Uint8Array,
   options: RouteOptions,
   watch?: Pick<CallRequest, "isOfWatch" | "previous">,
 ) => Promise<ProposeResult & { readonly record: GroupRecord }>;
 
-/** @internal Returns undefined for anything but a route. */
+/** Returns undefined for anything but a route. */
 export function routedQueryOf(target: unknown): RoutedQuery | undefined {
   return (target as { readonly [QUERY]?: RoutedQuery } | null | undefined)?.[QUERY];
 }
 
-/** @internal Throws if the options of a call need the node of a replica. */
+/** Throws if the options of a call need the node of a replica. */
 export function checkRouteOptions({ session, onlyInTerm }: Partial<Record<keyof ProposeOptions, unknown>>): void {
   if (session === undefined && onlyInTerm === undefined) return;
   const option = session === undefined ? "onlyInTerm" : "session";
@@ -57,7 +57,6 @@ export function checkRouteOptions({ session, onlyInTerm }: Partial<Record<keyof 
   });
 }
 
-/** @internal */
 export function createRoute<Machine extends StateMachine>(host: GroupHost<Machine>, name: string): GroupRoute<Machine> {
   if (typeof name !== "string") throw invalid(`the name is ${shown(name)}: it must be a string`);
   const { routing, root } = host;

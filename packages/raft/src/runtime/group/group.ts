@@ -52,11 +52,9 @@ export interface GroupProcess extends ProcessServices {
   readonly options: NodeOptions;
   readonly clock: Clock;
   seeds: readonly PeerAddress[];
-  /** @deprecated Use `seeds`. */
-  places: readonly PeerAddress[];
   readonly diskShortage: string | null;
   readonly firstStorage: NodeStorage | null;
-  /** @internal True if the `onEvent` listeners of its groups write to the application's logger. */
+  /** True if the `onEvent` listeners of its groups write to the application's logger. */
   hasLogger?: boolean;
   storageOf(group: StoredGroup): Task<NodeStorage>;
   giveUpDirectory(group: Pick<Group, "number">, done: () => void): void;
@@ -98,11 +96,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly number: number;
   readonly name: string | null;
   readonly founding: Configuration | null;
-  /** @internal */
   readonly hostProcess: GroupProcess;
-  /** @internal */
   readonly newMachine: () => Machine;
-  /** @internal */
   readonly newRaft: (start: RaftStart) => Raft;
   /**
    * True if a removed member may rejoin under its old ID. This is safe with multiple groups, because a process keeps a group's
@@ -125,26 +120,23 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly transfers = new Transfers();
   readonly events = new EventStream();
   readonly counts = new EventCounts();
-  /** @internal */
   readonly hazards: Hazards = new Hazards(this);
-  /** @internal */
   readonly health: Health = new Health(this);
-  /** @internal The timers of all its parts, except the driver. They are cancelled when the node closes or fails. */
+  /** The timers of all its parts, except the driver. They are cancelled when the node closes or fails. */
   readonly timers: Timers;
   /** Callbacks that run once, when the node closes or fails. */
   readonly whenStopped = new Set<() => void>();
-  /** @internal */
   loader: StateLoader<Machine>;
   /** Null until the directory is open. */
   storage: NodeStorage | null = null;
-  /** @internal True if its host is closing. The group refuses new requests while it waits for its turn to hand over. */
+  /** True if its host is closing. The group refuses new requests while it waits for its turn to hand over. */
   isHostClosing = false;
-  /** @internal The error of new requests, once the group has been removed from its cluster. */
+  /** The error of new requests, once the group has been removed from its cluster. */
   removal: RaftError | null = null;
   failure: string | null = null;
   /** The thrown value, if an exception caused the failure. */
   failureCause: unknown = undefined;
-  /** @internal When a backup was last read to its end, in Unix seconds. It is not stored, so it is null after a restart. */
+  /** When a backup was last read to its end, in Unix seconds. It is not stored, so it is null after a restart. */
   lastBackupAt: number | null = null;
   #started: StartedGroup<Machine> | null = null;
   readonly #lifecycle = new Lifecycle();
@@ -152,10 +144,10 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   #loaded: LoadedState<Machine> | null = null;
   #readiness: Readiness | null = null;
   #isForeign: boolean;
-  /** @internal True once `keep` has been called. */
+  /** True once `keep` has been called. */
   isKept = false;
   readonly #host: HostServices | null;
-  /** @internal Tells the host, if there is one, that this group may have changed. */
+  /** Tells the host, if there is one, that this group may have changed. */
   readonly onTurn: (() => void) | null;
   /** The greetings that arrived before this group started, by peer name. */
   #earlyGreetings: Map<string, { readonly from: MemberId; readonly note: PeerLog }> | null = null;
@@ -203,7 +195,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return this.#started?.membership ?? null;
   }
 
-  /** @internal Null unless a versioned state machine is running. */
+  /** Null unless a versioned state machine is running. */
   get executor(): Executor | null {
     const started = this.#started;
     return started === null || started.execution === null ? null : (executorOf(started.runner.machine) ?? null);
@@ -216,7 +208,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return isListed(raft) && !this.isNonMember ? "running" : "joining";
   }
 
-  /** @internal True for a host's node in a group that runs on other hosts. If it missed the move, its log still lists it. */
+  /** True for a host's node in a group that runs on other hosts. If it missed the move, its log still lists it. */
   get isNonMember(): boolean {
     const raft = this.#started?.raft;
     if (raft === undefined) return this.#isForeign && !this.hasStopped;
@@ -228,7 +220,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return this.#lifecycle.phase === "running";
   }
 
-  /** @internal True once the core no longer runs. Its role and its leader are then out of date. */
+  /** True once the core no longer runs. Its role and its leader are then out of date. */
   get hasStopped(): boolean {
     return this.#lifecycle.hasStopped;
   }
@@ -244,13 +236,13 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     });
   }
 
-  /** @internal The group is open and reachable, although it may still be waiting for the other initial members. */
+  /** The group is open and reachable, although it may still be waiting for the other initial members. */
   listening(): void {
     finishOpening(this, this.#lifecycle);
   }
 
   /**
-   * @internal Starts the core. `founding` is the configuration to use if no snapshot provides one. `snapshot` is a newer snapshot
+   * Starts the core. `founding` is the configuration to use if no snapshot provides one. `snapshot` is a newer snapshot
    * of the state that was loaded.
    */
   start(founding: Configuration, snapshot?: SnapshotMetadata): void {
@@ -269,18 +261,16 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   // ---- Other processes ----
 
-  /** @internal A connection to another process has opened, or was already open when this group started. */
+  /** A connection to another process has opened, or was already open when this group started. */
   connected(name: string, member: MemberId): void {
     this.#started?.greetings.connected(name, member);
   }
 
-  /** @internal */
   disconnected(name: string, member: MemberId, reason: string): void {
     this.publish({ type: "peerDisconnected", name, reason });
     this.#started?.driver.disconnected(member);
   }
 
-  /** @internal */
   received(hello: PeerHello, payload: GroupPayload): void {
     const started = this.#started;
     if (started === null) this.#keepEarly(hello, payload);
@@ -295,7 +285,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.#earlyGreetings.set(hello.name, { from: memberOf(hello), note: payload.peerLog });
   }
 
-  /** @internal Whether its host lets the staged membership change complete. */
+  /** Whether its host lets the staged membership change complete. */
   mayPromote(): boolean {
     return this.#host?.mayPromote(this) ?? true;
   }
@@ -317,18 +307,17 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return statusOf(this);
   }
 
-  /** @internal The check starts with its first use, because it costs a timer and an occasional read. */
+  /** The check starts with its first use, because it costs a timer and an occasional read. */
   get readiness(): Readiness {
     this.#readiness ??= new Readiness(this);
     return this.#readiness;
   }
 
-  /** @internal Null until the check has started. */
+  /** Null until the check has started. */
   get isReady(): boolean | null {
     return this.#readiness?.isReady ?? null;
   }
 
-  /** @internal */
   get hostWarnings(): readonly string[] {
     return this.#host?.warningsOf(this) ?? [];
   }
@@ -338,24 +327,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return knownBlockerOf(this);
   }
 
-  /** @deprecated Use `health.stall`. */
-  get stall(): string | null {
-    return this.health.stall;
-  }
-
-  /** @deprecated Use `health.fault`. */
-  get fault(): string | null {
-    return this.health.fault;
-  }
-
-  /** @deprecated Use `health.obstacles`. */
-  get obstacles(): readonly string[] {
-    return this.health.obstacles;
-  }
-
   // ---- Events ----
 
-  /** @internal A program is waiting for this node without a pending call, so its host must keep it even if nobody else does. */
+  /** A program is waiting for this node without a pending call, so its host must keep it even if nobody else does. */
   keep(): void {
     this.isKept = true;
     this.#host?.keep(this);
@@ -373,7 +347,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.events.publish(event);
   }
 
-  /** @internal Publishes an event of the core, or the restore of a snapshot, and starts the work that follows from it. */
+  /** Publishes an event of the core, or the restore of a snapshot, and starts the work that follows from it. */
   handleEvent(event: NodeEvent): void {
     const started = this.#started;
     if (started === null) return this.publish(event);
@@ -396,7 +370,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.#shutdown.fail(reason, cause);
   }
 
-  /** @internal The process's transport failed, or could not bind its address. */
+  /** The process's transport failed, or could not bind its address. */
   networkFailed(error: RaftError): void {
     if (this.#lifecycle.onOpened !== null) failOpening(this, this.#lifecycle, error);
     else this.fail(error.message);
@@ -406,7 +380,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.#shutdown.close(done, handsOver);
   }
 
-  /** @internal See unloading.ts, and check `canUnload` first if the core has started. Call `open` again only after `done`. */
+  /** See unloading.ts, and check `canUnload` first if the core has started. Call `open` again only after `done`. */
   unload(done: (nextRequestId: number) => void): void {
     if (this.#started !== null) this.#lifecycle.transition("starting");
     unload(this, done);
@@ -420,7 +394,6 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     expireLeftovers(this);
   }
 
-  /** @internal */
   discard(removal: RaftError): void {
     this.#shutdown.discard(removal);
   }

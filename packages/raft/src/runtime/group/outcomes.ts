@@ -4,7 +4,7 @@ import type { ErrorReason } from "../api/structured-error.js";
 
 /** A hint at the most common cause of a timeout. */
 export const WHO_IS_UP = "Is a majority of the members up?";
-/** @internal Recovery discards writes, so it is never mentioned without its condition. */
+/** Recovery discards writes, so it is never mentioned without its condition. */
 export const IF_QUORUM_LOST =
   "Only if a majority of the voters is permanently lost, recover the cluster from a survivor or a backup (docs/guides/disaster.md)";
 export const NO_REPLICA =

@@ -35,7 +35,7 @@ export interface LostLog {
   readonly incarnation: bigint;
 }
 
-/** @internal One group's storage within a data directory. */
+/** One group's storage within a data directory. */
 export interface NodeStorage {
   /** The storage's location, for error messages. */
   readonly location: string;

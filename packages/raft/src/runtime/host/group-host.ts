@@ -74,7 +74,7 @@ export interface GroupHostOptions<Machine extends StateMachine> {
   readonly newRaft?: ((group: number, start: RaftStart) => Raft) | undefined;
 }
 
-/** @internal A process that hosts multiple groups, with a callback interface. */
+/** A process that hosts multiple groups, with a callback interface. */
 export class GroupHost<Machine extends StateMachine> implements HostView {
   /** Group 0. */
   readonly root: Root;

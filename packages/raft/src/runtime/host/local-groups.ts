@@ -18,7 +18,7 @@ import { OpenWaiters } from "./open-waiters.js";
 import type { RemovalMarkers } from "./removal-markers.js";
 import { standInId } from "./stand-in.js";
 
-/** @internal The local replica of a group. */
+/** The local replica of a group. */
 export interface HostedGroup<Machine extends StateMachine> {
   readonly record: GroupRecord;
   readonly node: Group<Machine>;

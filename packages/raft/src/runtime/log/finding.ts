@@ -20,7 +20,7 @@ export interface Finding {
 
 const SEVERITIES: readonly Degree[] = ["note", "torn", "doubtful", "damage"];
 
-/** @internal The highest severity among the findings, or `note` if there are none. */
+/** The highest severity among the findings, or `note` if there are none. */
 export function worstOf(findings: readonly Finding[]): Degree {
   return SEVERITIES[Math.max(0, ...findings.map(({ degree }) => SEVERITIES.indexOf(degree)))] ?? "note";
 }

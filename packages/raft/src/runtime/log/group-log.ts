@@ -9,7 +9,7 @@ import type { DiskError } from "../ports.js";
 /** The number of the only group in a single-group process, and of the first group otherwise. */
 export const GROUP = 0;
 
-/** @internal A group's log as recovered at startup. */
+/** A group's log as recovered at startup. */
 export interface RecoveredGroup {
   readonly hardState: HardState;
   /** The position before the first entry: entries begin at `start.index + 1`. Its term is known. */
@@ -25,7 +25,7 @@ export interface RecoveringLog {
   readonly remaining: readonly LogItem[] | null;
 }
 
-/** @internal The durable log of one group. */
+/** The durable log of one group. */
 export interface GroupLog {
   /** Queues a batch, and reports it through `onDurable`. `mayBlock` is ignored. */
   append(batch: PersistBatch, mayBlock?: boolean): void;
@@ -45,7 +45,7 @@ export interface GroupLog {
   readonly progressedAt?: Micros;
 }
 
-/** @internal Callbacks from the log to a group's driver. They may be called before `append` returns. */
+/** Callbacks from the log to a group's driver. They may be called before `append` returns. */
 export interface GroupLogHandler {
   /** Every batch up to and including this ticket is durable. */
   onDurable(ticket: number): void;

@@ -22,7 +22,7 @@ import { PayloadArena } from "./record.js";
 import { REMEDY } from "./remedy.js";
 import { EMPTY_BOUNDS, type GroupBounds, type SegmentHeader, segmentPath } from "./segment.js";
 
-/** @internal The log is too corrupt to use. The message gives the location, the problem and the remedy. */
+/** The log is too corrupt to use. The message gives the location, the problem and the remedy. */
 export class LogDamage extends Error {
   override readonly name = "LogDamage";
   constructor(where: string, what: string) {

@@ -29,7 +29,7 @@ import {
 
 const READ_BYTES = 1024 * 1024;
 
-/** @internal Options for `backUpDirectory`. */
+/** Options for `backUpDirectory`. */
 export interface BackupOptions {
   /** Also includes entries that are not known to be committed. */
   readonly uncommitted: boolean;
@@ -97,13 +97,12 @@ function checkComplete(found: ScannedDirectory, committed: Index, { uncommitted 
   );
 }
 
-/** @internal Passes the bytes of a backup to `put`, in order. */
+/** Passes the bytes of a backup to `put`, in order. */
 export type Fill = (put: (bytes: Uint8Array) => Task<void>) => Task<void>;
 
 /**
  * Writes the bytes from `fill` to a temporary file of its own, syncs and verifies it, and then renames it to `path`. With a random
  * `nonce`, no other run takes the temporary name, even if somebody deletes the file.
- * @internal
  */
 export function* writeBackup(target: Disk, path: string, fill: Fill, nonce = 0): Task<BackupSummary> {
   const exists = `${target.location}/${path} already exists: a backup never overwrites a file; choose another name`;
@@ -129,7 +128,7 @@ export function* writeBackup(target: Disk, path: string, fill: Fill, nonce = 0):
   }
 }
 
-/** @internal Reads and verifies a whole backup. */
+/** Reads and verifies a whole backup. */
 export function* readBackup(disk: Disk, path: string, content: BackupContent = {}): Task<BackupSummary> {
   const reader = new BackupReader(content);
   const checked = <T>(body: () => T): T => {
@@ -150,7 +149,7 @@ function* forEachChunk(disk: Disk, path: string, each: (bytes: Uint8Array) => Ta
   });
 }
 
-/** @internal Restores a backup into an empty or missing directory, as the only member of a new cluster. */
+/** Restores a backup into an empty or missing directory, as the only member of a new cluster. */
 export function* restoreBackup(
   source: Disk,
   path: string,

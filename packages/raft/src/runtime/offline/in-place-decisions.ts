@@ -73,7 +73,7 @@ export function endText({ index, term }: LogPosition): string {
   return `entry ${index} of term ${term}\n`;
 }
 
-/** @internal What a server has reported about itself. */
+/** What a server has reported about itself. */
 export interface ServerStatus {
   readonly endpoint: string;
   /** The leading digits of its cluster's ID, in hexadecimal. */

@@ -100,7 +100,7 @@ function* cancel(disk: Disk): Task<boolean> {
   return true;
 }
 
-/** @internal What a start did with a prepared recovery. Null if there is none, or if the directory is blocked. */
+/** What a start did with a prepared recovery. Null if there is none, or if the directory is blocked. */
 export type RecoveryOutcome = "recovered" | { readonly discarded: string } | null;
 
 /**

@@ -51,7 +51,6 @@ export function* loadDirectory<Machine extends StateMachine>(
  * Creates a member's directory with the loaded state as its first snapshot.
  *
  * Several members are imported separately, and form their cluster when they first meet (../process/imported.ts).
- * @internal
  */
 export function* importState(
   target: Disk,

@@ -14,7 +14,7 @@ export interface OfflineProgress {
 
 type Report = (progress: OfflineProgress) => void;
 
-/** @internal An error that `report` throws fails that read or write, so the operation cleans up as it does after a disk error. */
+/** An error that `report` throws fails that read or write, so the operation cleans up as it does after a disk error. */
 export function withProgress(disk: Disk, clock: Clock, report: Report): Disk {
   return overriding(disk, {
     open: (path, mode, done) => disk.open(path, mode, (error, file) => done(error, file && observed(file, clock, report))),

@@ -141,7 +141,7 @@ function droppedOf(
   return { first: dropAfter + 1, last, committed: dropAfter < Math.max(knownCommitted, found.hardState.commitIndex) };
 }
 
-/** @internal Scans a directory and plans its recovery, without modifying anything. */
+/** Scans a directory and plans its recovery, without modifying anything. */
 export function* lookForRecovery(disk: Disk, request: RecoveryRequest): Task<RecoveryPlan> {
   return yield* lookingAt(disk, function* () {
     yield* checkNotSwapping(disk);

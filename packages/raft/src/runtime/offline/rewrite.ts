@@ -22,7 +22,7 @@ export interface StateRewrite<Machine extends StateMachine = StateMachine> {
   change(machine: Machine): void;
 }
 
-/** @internal The executor of a versioned machine, whose state is otherwise read-only. */
+/** The executor of a versioned machine, whose state is otherwise read-only. */
 export interface Rewritable {
   /** Calls `change` while the state is writable, and keeps the result. */
   rewrite(change: () => unknown): void;

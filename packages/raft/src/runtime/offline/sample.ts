@@ -12,7 +12,7 @@ import { scanDirectory } from "./scan-directory.js";
 
 const MAX_COMMANDS = 100;
 
-/** @internal Bytes that a state machine wrote or was given. Data that cannot be read is left out. */
+/** Bytes that a state machine wrote or was given. Data that cannot be read is left out. */
 export interface DataSample {
   /** The first chunk of a snapshot, which is empty if the snapshot has none, or null if there is no snapshot. */
   readonly chunk: Uint8Array | null;
@@ -67,14 +67,14 @@ class Sampler {
   }
 }
 
-/** @internal Samples a backup. Never fails. */
+/** Samples a backup. Never fails. */
 export function* sampleBackup(disk: Disk, path: string): Task<DataSample> {
   const sampler = new Sampler();
   yield* attempt(sampler.readBackup(disk, path));
   return sampler.sample;
 }
 
-/** @internal Samples a data directory, without locking it. Never fails. */
+/** Samples a data directory, without locking it. Never fails. */
 export function* sampleDirectory(disk: Disk): Task<DataSample> {
   const sampler = new Sampler();
   for (const name of (yield* attempt(listFolder(disk, SNAPSHOT_FOLDER))) ?? []) {

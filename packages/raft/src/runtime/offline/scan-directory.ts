@@ -93,7 +93,6 @@ export interface ScannedDirectory {
 /**
  * Scans a data directory. `keeps` selects the entries whose data is loaded. Configuration entries are always loaded. `name`
  * selects one of a host's groups.
- * @internal
  */
 export function* scanDirectory(
   disk: Disk,
@@ -272,7 +271,6 @@ function configurationsOf(
 /**
  * Runs `body` while holding the lock of an existing directory, so that no node can start there. If the directory is read-only,
  * `body` runs without the lock.
- * @internal
  */
 export function* lookingAt<T>(disk: Disk, body: () => Task<T>): Task<T> {
   // List the directory first to fail if it is missing, because taking the lock would create it.

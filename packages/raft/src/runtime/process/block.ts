@@ -9,13 +9,13 @@ import { replaceFile } from "../log/replace-file.js";
 import type { Disk } from "../ports.js";
 import { perform, runTask, type Task } from "../task.js";
 
-/** @internal The file that keeps a node from starting in a directory. */
+/** The file that keeps a node from starting in a directory. */
 export const BLOCK_PATH = "do-not-start";
 
 /** If the marker starts with this word, the directory is incomplete and may be replaced. */
 const UNFINISHED = "unfinished";
 
-/** @internal Returns null if there is no marker. */
+/** Returns null if there is no marker. */
 export function* readBlock(disk: Disk): Task<{ readonly reason: string; readonly unfinished: boolean } | null> {
   const bytes = yield* ifThere(readWhole(disk, BLOCK_PATH));
   if (bytes === null) return null;

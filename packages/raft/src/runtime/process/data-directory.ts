@@ -44,9 +44,6 @@ export interface DirectoryOptions extends Omit<Ports, "transport">, Pick<LogOpti
   readonly beforeChanges?: (done: (error: Error | null) => void) => void;
 }
 
-/** @internal The options for opening a node's storage. */
-export interface StorageOptions extends DirectoryOptions, Omit<StoredGroup, "number"> {}
-
 /** How the warnings about a directory end, by which the simulator recognizes them. */
 export const STORAGE_WARNINGS = {
   snapshotPutAside: "the file was put aside, and an older state is used",
@@ -97,12 +94,6 @@ export interface Directory {
   /** Whether the directory is durably marked against releases up to 0.12.0 (identity.ts). */
   readonly isMarked: boolean;
   mark(): Task<void>;
-}
-
-/** @internal Opens the directory of a single-group node. */
-export function* openStorage(options: StorageOptions): Task<NodeStorage> {
-  const directory = yield* openDirectory(options, { ...options, number: GROUP });
-  return directory.storageOf(GROUP);
 }
 
 export function* openDirectory(options: DirectoryOptions, own: StoredGroup, others?: FindOthers): Task<Directory> {

@@ -35,7 +35,7 @@ export function isSameImport(incarnation: bigint, other: bigint): boolean {
   return incarnation >> 32n === other >> 32n;
 }
 
-/** @internal Whether this is the configuration that an import wrote. In any other, only learners can be placeholders. */
+/** Whether this is the configuration that an import wrote. In any other, only learners can be placeholders. */
 export function awaitsFounders({ voters }: Configuration): boolean {
   return voters.some(isPlaceholder);
 }

@@ -433,16 +433,6 @@ export class Peers {
   free(bytes: Uint8Array): void {
     this.#transport.free?.(bytes);
   }
-
-  /** @deprecated Use `setNeeded`. */
-  look(group: number, members: readonly MemberRecord[], extra?: readonly PeerAddress[]): void {
-    this.setNeeded(group, members, extra);
-  }
-
-  /** @deprecated Use `connectionTo`. */
-  wayTo(to: MemberId, channel: Channel): string | null {
-    return this.connectionTo(to, channel);
-  }
 }
 
 function keyOf({ id, address }: Pick<MemberRecord, "id" | "address">): string {

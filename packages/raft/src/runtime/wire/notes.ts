@@ -7,7 +7,7 @@ export interface FounderRecord {
   readonly incarnation: bigint;
 }
 
-/** @internal The message that initial members exchange on every new connection, and whenever their records change. */
+/** The message that initial members exchange on every new connection, and whenever their records change. */
 export interface FoundingNotice {
   /** Sorted by name; complete when it has all initial members. */
   readonly records: readonly FounderRecord[];

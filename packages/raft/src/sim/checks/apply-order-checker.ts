@@ -123,11 +123,6 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     return this.#positions.get(operation) ?? -1;
   }
 
-  /** @deprecated Use `positionOf`. */
-  placeOf(operation: number): number {
-    return this.positionOf(operation);
-  }
-
   /** Records that a node applied `entry` as command number `position`. Returns the checksum of all commands so far. */
   applied(name: string, position: number, entry: CommittedEntry, result: Uint8Array | undefined): number {
     const known = this.order[position];
@@ -400,11 +395,6 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
 
   #showState(): void {
     this.#applyOrder.evidence?.sawState(this.#name, this.position, this.inner);
-  }
-
-  /** @deprecated Use `position`. */
-  get place(): number {
-    return this.position;
   }
   set place(position: number) {
     this.position = position;

@@ -6,7 +6,8 @@
 import type { Message } from "../../core/message.js";
 import type { Raft } from "../../core/raft.js";
 import type { Index, Term } from "../../core/types.js";
-import { memberName, type NodeEvent } from "../../runtime/index.js";
+import type { NodeEvent } from "../../runtime/index.js";
+import { memberName } from "../../runtime/member-id.js";
 
 /** What a node has sent to others, and must never forget. */
 interface SentState {

@@ -19,7 +19,8 @@ import type { Raft } from "../../core/raft.js";
 import type { ConfigurationAt } from "../../core/state.js";
 import type { Entry, Index, MemberId, Term } from "../../core/types.js";
 import { crc32c } from "../../runtime/crc32c.js";
-import { memberName, type NodeEvent } from "../../runtime/index.js";
+import type { NodeEvent } from "../../runtime/index.js";
+import { memberName } from "../../runtime/member-id.js";
 
 interface KnownEntry {
   readonly digest: number;

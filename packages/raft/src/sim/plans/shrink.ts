@@ -8,7 +8,7 @@ import { FAIR_WEATHER } from "../ports/virtual-network.js";
 import type { Finding } from "../world.js";
 import type { Plan } from "./plan.js";
 
-/** @internal The smallest plan that still fails in the same way. */
+/** The smallest plan that still fails in the same way. */
 export interface Shrunk {
   readonly plan: Plan;
   readonly finding: Finding;
@@ -18,7 +18,7 @@ export interface Shrunk {
 
 const DEFAULT_RUNS = 300;
 
-/** @internal `fails` runs a plan and returns what it found, or null. */
+/** `fails` runs a plan and returns what it found, or null. */
 export function shrink(
   plan: Plan,
   finding: Finding,

@@ -46,7 +46,7 @@ const BY_PATH: ReadonlySet<OperationKind> = new Set(["open", "makeDirectory", "r
 /** In simulated clusters, a disk whose syncs are this fast also completes operations synchronously. */
 export const QUICK_SYNC_MICROS = 500;
 
-/** @internal Options of the virtual disk. */
+/** Options of the virtual disk. */
 export interface VirtualDiskOptions {
   readonly scheduler: Scheduler;
   /** Determines how long operations take, and the partial effects of failed ones. */
@@ -62,7 +62,7 @@ export interface VirtualDiskOptions {
   readonly canDetach?: boolean;
 }
 
-/** @internal The currently injected faults. Each count decreases when its fault occurs. */
+/** The currently injected faults. Each count decreases when its fault occurs. */
 export interface DiskFaults {
   failingSyncs: number;
   failingWrites: number;

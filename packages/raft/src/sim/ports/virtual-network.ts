@@ -37,7 +37,7 @@ export interface NetworkWeather {
   readonly links?: LinkCapacity;
 }
 
-/** @internal A network that loses nothing. */
+/** A network that loses nothing. */
 export const FAIR_WEATHER: NetworkWeather = {
   delayLow: 50,
   delayHigh: 2000,
@@ -47,7 +47,7 @@ export const FAIR_WEATHER: NetworkWeather = {
   maxQueueBytes: 8 * 1024 * 1024,
 };
 
-/** @internal Options of the virtual network. */
+/** Options of the virtual network. */
 export interface VirtualNetworkOptions {
   readonly scheduler: Scheduler;
   readonly random: SeededRandom;
@@ -60,7 +60,6 @@ export type NetworkIncident = "lost" | "duplicated" | "reordered" | "stalled" | 
 /**
  * A transport that attaches a note to each payload for observers. A payload with a null note is never individually lost,
  * duplicated or reordered.
- * @internal
  */
 export interface WatchedTransport<Note> extends Transport {
   sendNoted(peer: string, channel: Channel, payload: Uint8Array, note: Note | null): boolean;

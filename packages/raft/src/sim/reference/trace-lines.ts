@@ -9,7 +9,7 @@ import type { TraceMessage, TraceRecord } from "./trace.js";
 const FORMAT = "quorate-raft-trace";
 const VERSION = 1;
 
-/** @internal The first line of a trace. */
+/** The first line of a trace. */
 export const TRACE_HEADER = JSON.stringify({ format: FORMAT, version: VERSION });
 
 /** An error in a trace file. */

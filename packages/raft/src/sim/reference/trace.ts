@@ -8,6 +8,8 @@
  *
  * Raft never inspects an entry's data, so records carry digests instead.
  */
+
+import type { RaftEventType } from "../../core/event.js";
 import type {
   AppendEntries,
   ChangeRequest,
@@ -23,7 +25,6 @@ import type {
   Message,
   ProposeRequest,
   RaftEvent,
-  RaftEventType,
   SnapshotMetadata,
   Term,
 } from "../../core/index.js";

@@ -182,7 +182,7 @@ export const SITUATIONS = {
 /** The name of a rare situation. */
 export type Situation = keyof typeof SITUATIONS;
 
-/** @internal Counts how often each rare situation occurred. */
+/** Counts how often each rare situation occurred. */
 export class Coverage {
   readonly #counts = new Map<Situation, number>();
 

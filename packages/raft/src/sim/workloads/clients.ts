@@ -27,7 +27,7 @@ import { operationText } from "../reports/evidence.js";
 import { SessionClient, type SessionWrite } from "./session-client.js";
 import type { ClientOperation, ClientView, ReadOperation, Workload, WriteOperation } from "./workload.js";
 
-/** @internal A node that a client can talk to, until its process ends. */
+/** A node that a client can talk to, until its process ends. */
 export interface ReachableNode<Machine extends StateMachine> {
   readonly name: string;
   readonly host: NodeHost<CheckedMachine<Machine>>;
@@ -38,7 +38,7 @@ export interface ReachableNode<Machine extends StateMachine> {
   readonly isOver: () => boolean;
 }
 
-/** @internal What the simulated clients need. */
+/** What the simulated clients need. */
 export interface ClientsOptions<Machine extends StateMachine, State> {
   readonly seed: number;
   readonly plan: PlannedClients;

@@ -13,7 +13,7 @@ const SWAP = 2;
 const KEYS = 4;
 const CHUNK_KEYS = 2;
 
-/** @internal A state machine of numbered registers. */
+/** A state machine of numbered registers. */
 export class Registers implements StateMachine {
   readonly values = new Map<number, number>();
 

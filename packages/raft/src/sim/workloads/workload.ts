@@ -91,6 +91,4 @@ export interface Workload<Machine extends StateMachine, State = unknown> {
   readonly program?: (node: SimulatedNode<Machine>) => void;
   /** A condition that must eventually hold, once all faults are healed and the clients have stopped. */
   readonly eventually?: { readonly what: string; readonly holds: () => boolean };
-  /** @deprecated Use `eventually`. */
-  readonly owed?: { readonly what: string; readonly isPaid: () => boolean };
 }

@@ -1,10 +1,11 @@
 /** A self-managing cluster must tell a replica that has moved from one that runs on a copy of a data directory. */
 import { describe, expect, test } from "vitest";
-import { checkNodeOptions, NodeHost } from "../../../src/runtime/index.js";
-import type { Pod } from "../../../src/sim/deployment/fleet.js";
-import { NumberList } from "../../../src/sim/deployment/number-list.js";
+import { checkNodeOptions } from "../../../src/runtime/api/options.js";
+import { NodeHost } from "../../../src/runtime/index.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
+import type { Pod } from "../../sim/deployment/fleet.js";
+import { NumberList } from "../../sim/deployment/number-list.js";
 import { alarmsOf, expectReady, Replicas, reasonOf } from "./replicas.js";
 
 const addressesOf = (pods: readonly Pod[]) => pods.map(({ address }) => address);

@@ -1,8 +1,8 @@
 /** A replica is ready exactly while calls through it succeed, except that it stays ready during an election. */
 import { expect, test } from "vitest";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
-import { type Pod, SECOND } from "../../../src/sim/deployment/fleet.js";
-import { appendCommand } from "../../../src/sim/deployment/number-list.js";
+import { type Pod, SECOND } from "../../sim/deployment/fleet.js";
+import { appendCommand } from "../../sim/deployment/number-list.js";
 import { expectReady, Replicas, reasonOf } from "./replicas.js";
 
 function cluster(options = {}): Replicas {

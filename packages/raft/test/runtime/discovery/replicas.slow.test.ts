@@ -1,6 +1,6 @@
 /** Replicas on virtual ports, in situations that the deployment simulation does not produce or cannot judge. */
 import { expect, test } from "vitest";
-import { SECOND } from "../../../src/sim/deployment/fleet.js";
+import { SECOND } from "../../sim/deployment/fleet.js";
 import { alarmsOf, expectReady, Replicas, reasonOf } from "./replicas.js";
 
 test("replicas wait, and report why, until enough are discovered and every address has responded", () => {

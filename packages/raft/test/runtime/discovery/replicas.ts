@@ -1,8 +1,8 @@
 /** Replicas of a self-managing cluster on virtual ports, for scripted scenarios. */
 import { expect } from "vitest";
-import type { ReplicaOptions } from "../../../src/runtime/index.js";
-import { Fleet, type FleetObserver, type Pod, SECOND, UNOBSERVED } from "../../../src/sim/deployment/fleet.js";
+import type { ReplicaOptions } from "../../../src/runtime/discovery/options.js";
 import { Scheduler } from "../../../src/sim/ports/scheduler.js";
+import { Fleet, type FleetObserver, type Pod, SECOND, UNOBSERVED } from "../../sim/deployment/fleet.js";
 
 export class Replicas {
   readonly scheduler = new Scheduler();

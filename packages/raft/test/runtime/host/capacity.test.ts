@@ -2,8 +2,10 @@
 import { expect, test } from "vitest";
 import { notExecuted } from "../../../src/runtime/group/outcomes.js";
 import { Capacity, warningOfOlderHosts } from "../../../src/runtime/host/capacity.js";
+import type { GroupHost } from "../../../src/runtime/host/group-host.js";
 import type { EndCreation } from "../../../src/runtime/host/pending-creations.js";
-import { type GroupHost, memberId, type RaftError, type StateMachine } from "../../../src/runtime/index.js";
+import type { RaftError, StateMachine } from "../../../src/runtime/index.js";
+import { memberId } from "../../../src/runtime/member-id.js";
 import { Fleet } from "./fleet.js";
 import { upTo } from "./recovery-world.js";
 

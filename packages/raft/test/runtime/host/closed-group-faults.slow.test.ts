@@ -1,8 +1,8 @@
 /** A closed group survives races, damage and read errors, and costs the other groups little. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { createHostApi } from "../../../src/runtime/facade/raft-host.js";
 import { Group } from "../../../src/runtime/group/group.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
-import { createHostApi } from "../../../src/runtime/index.js";
 import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import type { Disk } from "../../../src/runtime/ports.js";
 import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";

@@ -1,9 +1,10 @@
 /** With placement, a former member closes the group, and comes back with everything that it has promised. */
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { createHostApi } from "../../../src/runtime/facade/raft-host.js";
 import { submitChange, submitProposal, submitRead } from "../../../src/runtime/group/requests.js";
 import type { Survey } from "../../../src/runtime/host/group-surveys.js";
 import type { GroupLocation } from "../../../src/runtime/host/location.js";
-import { createHostApi, type RaftError } from "../../../src/runtime/index.js";
+import type { RaftError } from "../../../src/runtime/index.js";
 import { memberName } from "../../../src/runtime/member-id.js";
 import { perform } from "../../../src/runtime/task.js";
 import { closedOnA, KINDS, LARGE, MARKED, OLD_HEARTBEAT, PlacedWorld } from "./closing-world.js";

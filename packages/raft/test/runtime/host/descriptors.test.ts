@@ -1,7 +1,7 @@
 /** On-disk state machines leave a reserve of file descriptors, and the groups that do not fit wait for room. */
 import { expect, test } from "vitest";
+import { createHostApi } from "../../../src/runtime/facade/raft-host.js";
 import { submitTransfer } from "../../../src/runtime/group/requests.js";
-import { createHostApi } from "../../../src/runtime/index.js";
 import { StateMachineDisk } from "../../../src/sim/ports/state-machine-disk.js";
 import { CHANGE, ledgerOn, upTo } from "./recovery-world.js";
 import { Ledger, type VirtualHost, VirtualHosts } from "./virtual-hosts.js";

@@ -2,9 +2,9 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Raft } from "../../../src/core/index.js";
 import { defineMachine } from "../../../src/index.js";
+import { createHostApi, type RaftHost } from "../../../src/runtime/facade/raft-host.js";
 import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
 import { submitChange, submitTransfer } from "../../../src/runtime/group/requests.js";
-import { createHostApi, type RaftHost } from "../../../src/runtime/index.js";
 import { CHANGE } from "./recovery-world.js";
 import { VirtualHosts, type VirtualHostsOptions } from "./virtual-hosts.js";
 

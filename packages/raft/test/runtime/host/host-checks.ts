@@ -1,12 +1,8 @@
 /** Connects simulated hosts to the checks of their groups. Every world that runs hosts creates them here. */
 import type { Raft, RaftStart } from "../../../src/core/index.js";
-import {
-  createGroupHost,
-  type GroupHost,
-  type Ports,
-  type RaftHostOptions,
-  type StateMachine,
-} from "../../../src/runtime/index.js";
+import { createGroupHost, type RaftHostOptions } from "../../../src/runtime/facade/raft-host.js";
+import type { GroupHost } from "../../../src/runtime/host/group-host.js";
+import type { Ports, StateMachine } from "../../../src/runtime/index.js";
 import { GROUP } from "../../../src/runtime/log/group-log.js";
 import type { decodePayload } from "../../../src/runtime/wire/payload.js";
 import type { VirtualProcess } from "../virtual-world.js";

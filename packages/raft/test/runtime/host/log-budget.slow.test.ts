@@ -1,7 +1,7 @@
 /** The groups of a host share one budget for their logs, which must not cost a follower a transfer that matters. */
 import { expect, test, vi } from "vitest";
+import type { RaftHostOptions } from "../../../src/runtime/facade/raft-host.js";
 import { submitTransfer } from "../../../src/runtime/group/requests.js";
-import type { RaftHostOptions } from "../../../src/runtime/index.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { StateMachineDisk, storageOn } from "../../../src/sim/ports/state-machine-disk.js";
 import { Ledger, VirtualHosts } from "./virtual-hosts.js";

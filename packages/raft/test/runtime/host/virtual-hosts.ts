@@ -1,14 +1,14 @@
 /** A cluster of processes with many groups, in a virtual world that checks every step of every group (group-checks.ts). */
 import type { Index } from "../../../src/core/index.js";
+import type { RaftHostOptions } from "../../../src/runtime/facade/raft-host.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import type { GroupRecord } from "../../../src/runtime/host/group-files.js";
+import type { GroupHost } from "../../../src/runtime/host/group-host.js";
 import {
-  type GroupHost,
   type NodeEvent,
   type NodeHost,
   PROTOCOL_VERSION,
   type RaftError,
-  type RaftHostOptions,
   type StateMachine,
 } from "../../../src/runtime/index.js";
 import type { ProcessResources } from "../../../src/runtime/process/process-resources.js";

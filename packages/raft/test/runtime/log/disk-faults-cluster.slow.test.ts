@@ -1,11 +1,11 @@
 /** Faults of one disk, or of all disks, in a cluster of three nodes. Each test covers a row of docs/internals/disk-faults.md. */
 import { describe, expect, test } from "vitest";
 import { type Disk, type DiskCallback, DiskError } from "../../../src/runtime/ports.js";
-import { applyEffect, copyOf, stateOf } from "../../../src/sim/crash-points/disk-state.js";
-import { imagesOf } from "../../../src/sim/crash-points/images.js";
-import { type IoDelay, RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
+import { applyEffect, copyOf, stateOf } from "../../sim/crash-points/disk-state.js";
+import { imagesOf } from "../../sim/crash-points/images.js";
+import { type IoDelay, RecordingDisk } from "../../sim/crash-points/recording-disk.js";
 import { doesNotSyncBatches } from "../../sim/crash-points/wrong-disks.js";
 import { BytesDisk, flipEntry, methodsOf } from "./bytes-disk.js";
 import { VirtualCluster } from "./virtual-cluster.js";

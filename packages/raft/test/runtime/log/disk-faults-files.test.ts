@@ -4,7 +4,7 @@ import type { SnapshotMetadata } from "../../../src/core/index.js";
 import { openSnapshots, type SnapshotStore } from "../../../src/runtime/group/snapshots/snapshot-store.js";
 import type { Disk, DiskFile } from "../../../src/runtime/ports.js";
 import { type Identity, readIdentity, writeIdentity } from "../../../src/runtime/process/identity.js";
-import { runSync } from "../../../src/sim/crash-points/run-sync.js";
+import { runSync } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk, methodsOf } from "./bytes-disk.js";
 import { OWNER } from "./log-harness.js";
 

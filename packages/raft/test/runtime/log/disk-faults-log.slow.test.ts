@@ -7,7 +7,7 @@ import { crc32c } from "../../../src/runtime/crc32c.js";
 import { LogDamage } from "../../../src/runtime/log/recovery.js";
 import { segmentPath } from "../../../src/runtime/log/segment.js";
 import type { Disk, DiskErrorCode } from "../../../src/runtime/ports.js";
-import { RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
+import { RecordingDisk } from "../../sim/crash-points/recording-disk.js";
 import { BytesDisk, methodsOf } from "./bytes-disk.js";
 import {
   entry,

@@ -5,9 +5,9 @@ import { openSnapshots } from "../../../src/runtime/group/snapshots/snapshot-sto
 import { reconcile } from "../../../src/runtime/group/state-loader.js";
 import { openLog } from "../../../src/runtime/log/open-log.js";
 import { LogDamage } from "../../../src/runtime/log/recovery.js";
-import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { configurationOf } from "../../core/golden-cluster.js";
+import { runSync } from "../../sim/crash-points/run-sync.js";
 import { damage, live } from "../offline/damaged-histories.js";
 import type { BytesDisk } from "./bytes-disk.js";
 import { EMPTY, OWNER, SEGMENT_BYTES, StillClock } from "./log-harness.js";

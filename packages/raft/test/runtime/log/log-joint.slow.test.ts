@@ -7,10 +7,10 @@ import { openLog } from "../../../src/runtime/log/open-log.js";
 import { decodeSegmentHeader } from "../../../src/runtime/log/segment.js";
 import { scanLog } from "../../../src/runtime/offline/scan-log.js";
 import type { Disk } from "../../../src/runtime/ports.js";
-import { applyEffect, copyOf, type DiskImage, describeEffect, stateOf } from "../../../src/sim/crash-points/disk-state.js";
-import { imagesOf } from "../../../src/sim/crash-points/images.js";
-import { RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
-import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
+import { applyEffect, copyOf, type DiskImage, describeEffect, stateOf } from "../../sim/crash-points/disk-state.js";
+import { imagesOf } from "../../sim/crash-points/images.js";
+import { RecordingDisk } from "../../sim/crash-points/recording-disk.js";
+import { runSync, STOPPED_CLOCK } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk, flipEntry } from "./bytes-disk.js";
 import { entry, OWNER, open, SEGMENT_BYTES, state } from "./log-harness.js";
 

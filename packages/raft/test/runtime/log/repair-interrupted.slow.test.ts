@@ -3,16 +3,17 @@
  * and so must the start after that, once the cluster has written more.
  */
 import { expect, test } from "vitest";
-import { clusterIdOf, type NodeStorage, runTask } from "../../../src/runtime/index.js";
+import { clusterIdOf } from "../../../src/runtime/cluster-id.js";
+import type { NodeStorage } from "../../../src/runtime/group/storage.js";
 import type { Disk, DiskFile } from "../../../src/runtime/ports.js";
-import { openStorage } from "../../../src/runtime/process/data-directory.js";
-import { call, perform } from "../../../src/runtime/task.js";
-import { applyEffect, copyOf, type DiskImage, describeEffect, stateOf } from "../../../src/sim/crash-points/disk-state.js";
-import { imagesOf } from "../../../src/sim/crash-points/images.js";
-import { RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
-import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
+import { call, perform, runTask } from "../../../src/runtime/task.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { applyEffect, copyOf, type DiskImage, describeEffect, stateOf } from "../../sim/crash-points/disk-state.js";
+import { imagesOf } from "../../sim/crash-points/images.js";
+import { RecordingDisk } from "../../sim/crash-points/recording-disk.js";
+import { runSync, STOPPED_CLOCK } from "../../sim/crash-points/run-sync.js";
 import { flipEntry } from "./bytes-disk.js";
+import { openStorage } from "./open-storage.js";
 import { agreed, VirtualCluster } from "./virtual-cluster.js";
 
 const NAMES = ["a", "b", "c"];

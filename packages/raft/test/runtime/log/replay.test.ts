@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import type { LogPosition } from "../../../src/core/index.js";
 import { type OpenOptions, openLog } from "../../../src/runtime/log/open-log.js";
 import { decodeSegmentHeader, encodeSegmentHeader, segmentPath } from "../../../src/runtime/log/segment.js";
-import { runSync } from "../../../src/sim/crash-points/run-sync.js";
+import { runSync } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk, flipEntry } from "./bytes-disk.js";
 import { entry, OWNER, open, SEGMENT_BYTES, StillClock, state, threeBatches } from "./log-harness.js";
 

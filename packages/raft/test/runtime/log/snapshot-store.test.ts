@@ -8,8 +8,8 @@ import {
 } from "../../../src/runtime/group/snapshots/snapshot-store.js";
 import { DiskError } from "../../../src/runtime/ports.js";
 import { runTask } from "../../../src/runtime/task.js";
-import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { configurationOf } from "../../core/golden-cluster.js";
+import { runSync } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk } from "./bytes-disk.js";
 import { OWNER } from "./log-harness.js";
 

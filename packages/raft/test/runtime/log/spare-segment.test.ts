@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { SpareSegment } from "../../../src/runtime/log/spare-segment.js";
 import { runTask, type Task } from "../../../src/runtime/task.js";
-import { STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
+import { STOPPED_CLOCK } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk } from "./bytes-disk.js";
 import { entry, type Opened, open, StillClock, state } from "./log-harness.js";
 

@@ -5,8 +5,8 @@
  */
 import { expect, test } from "vitest";
 import { recoverDirectory } from "../../../src/runtime/offline/recover.js";
-import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { runSync, STOPPED_CLOCK } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk, flip, flipEntry } from "./bytes-disk.js";
 import { agreed, VirtualCluster } from "./virtual-cluster.js";
 

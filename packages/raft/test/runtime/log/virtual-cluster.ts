@@ -2,8 +2,8 @@
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import type { NodeEvent, RaftError } from "../../../src/runtime/index.js";
 import type { Disk, Transport } from "../../../src/runtime/ports.js";
-import { commandOf, startNode, type VirtualNode } from "../../../src/sim/crash-points/virtual-node.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { commandOf, startNode, type VirtualNode } from "../../sim/crash-points/virtual-node.js";
 import { VirtualWorld } from "../virtual-world.js";
 import { BytesDisk } from "./bytes-disk.js";
 

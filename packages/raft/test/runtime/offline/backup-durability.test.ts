@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { backUpDirectory } from "../../../src/runtime/offline/backup.js";
 import type { DiskCallback } from "../../../src/runtime/ports.js";
-import { runSync } from "../../../src/sim/crash-points/run-sync.js";
+import { runSync } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk } from "../log/bytes-disk.js";
 import { pastOf } from "../log/virtual-cluster.js";
 

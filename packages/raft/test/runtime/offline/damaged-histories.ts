@@ -2,9 +2,9 @@
 import { expect } from "vitest";
 import type { Entry } from "../../../src/core/index.js";
 import { openSnapshots } from "../../../src/runtime/group/snapshots/snapshot-store.js";
-import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import type { SeededRandom } from "../../../src/sim/ports/random.js";
 import { configurationOf } from "../../core/golden-cluster.js";
+import { runSync } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk } from "../log/bytes-disk.js";
 import { entry, OWNER, open, state } from "../log/log-harness.js";
 

@@ -9,11 +9,11 @@ import { backUpDirectory, restoreBackup } from "../../../src/runtime/offline/bac
 import { type RecoveryMade, recoverDirectory } from "../../../src/runtime/offline/recover.js";
 import type { Disk, Ports } from "../../../src/runtime/ports.js";
 import { runTask, type Task } from "../../../src/runtime/task.js";
-import { operationOf } from "../../../src/sim/crash-points/record-machine.js";
-import { addressOf } from "../../../src/sim/crash-points/virtual-node.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
+import { operationOf } from "../../sim/crash-points/record-machine.js";
+import { addressOf } from "../../sim/crash-points/virtual-node.js";
 import { VirtualCluster } from "../log/virtual-cluster.js";
 import { SECOND } from "../virtual-world.js";
 

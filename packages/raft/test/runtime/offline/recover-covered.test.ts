@@ -5,8 +5,8 @@ import { segmentPath } from "../../../src/runtime/log/segment.js";
 import { planRecovery, type RecoveryRequest } from "../../../src/runtime/offline/recover.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { stateOf } from "../../../src/runtime/offline/source-state.js";
-import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { configurationOf } from "../../core/golden-cluster.js";
+import { runSync } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk } from "../log/bytes-disk.js";
 import { entry, OWNER, open, state } from "../log/log-harness.js";
 

@@ -7,8 +7,8 @@ import { planRecovery, type RecoveryRequest } from "../../../src/runtime/offline
 import { Refusal } from "../../../src/runtime/offline/refusal.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { stateOf } from "../../../src/runtime/offline/source-state.js";
-import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { runSync } from "../../sim/crash-points/run-sync.js";
 import { damage, live } from "./damaged-histories.js";
 
 const NEW: RecoveryRequest = { name: "d", address: "d:7000", token: "", dropAfter: null };

@@ -1,23 +1,25 @@
 /** Recovering a cluster from its last surviving member, and restoring a backup as a new cluster. */
 import { describe, expect, test } from "vitest";
-import { hexadecimal } from "../../../src/runtime/cluster-id.js";
+import { clusterIdOf, hexadecimal } from "../../../src/runtime/cluster-id.js";
 import { BackupReader } from "../../../src/runtime/group/snapshots/backup-file.js";
-import { clusterIdOf, crc32c, Refusal, runTask } from "../../../src/runtime/index.js";
+import { crc32c } from "../../../src/runtime/index.js";
 import { worstOf } from "../../../src/runtime/log/finding.js";
 import { openLog } from "../../../src/runtime/log/open-log.js";
 import { segmentPath } from "../../../src/runtime/log/segment.js";
 import { backUpDirectory, readBackup, restoreBackup } from "../../../src/runtime/offline/backup.js";
 import { lookForRecovery, type RecoveryRequest, recoverDirectory } from "../../../src/runtime/offline/recover.js";
+import { Refusal } from "../../../src/runtime/offline/refusal.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import type { Disk } from "../../../src/runtime/ports.js";
-import { openStorage } from "../../../src/runtime/process/data-directory.js";
-import { applyEffect, copyOf, stateOf } from "../../../src/sim/crash-points/disk-state.js";
-import { imagesOf } from "../../../src/sim/crash-points/images.js";
-import { RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
-import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
+import { runTask } from "../../../src/runtime/task.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { applyEffect, copyOf, stateOf } from "../../sim/crash-points/disk-state.js";
+import { imagesOf } from "../../sim/crash-points/images.js";
+import { RecordingDisk } from "../../sim/crash-points/recording-disk.js";
+import { runSync, STOPPED_CLOCK } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk, flip, flipEntry } from "../log/bytes-disk.js";
 import { entry, OWNER, open as openLogOf, SEGMENT_BYTES, state } from "../log/log-harness.js";
+import { openStorage } from "../log/open-storage.js";
 import { type Past, pastOf, VirtualCluster } from "../log/virtual-cluster.js";
 
 const NEW: RecoveryRequest = { name: "d", address: "d:7000", token: "", dropAfter: null };

@@ -15,10 +15,10 @@ import {
 import { planRecovery, recoverDirectory } from "../../../src/runtime/offline/recover.js";
 import { type ScannedDirectory, scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { BLOCK_PATH } from "../../../src/runtime/process/block.js";
-import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { configurationEntry, snapshotAt } from "../../core/one-core.js";
+import { runSync, STOPPED_CLOCK } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk, flipEntry } from "../log/bytes-disk.js";
 import { entry, OWNER, open, state } from "../log/log-harness.js";
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { worstOf } from "../../../src/runtime/log/finding.js";
 import { segmentPath } from "../../../src/runtime/log/segment.js";
 import { type ScannedLog, scanLog } from "../../../src/runtime/offline/scan-log.js";
-import { runSync } from "../../../src/sim/crash-points/run-sync.js";
+import { runSync } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk, flip } from "../log/bytes-disk.js";
 import { entry, OWNER, open, state, threeBatches } from "../log/log-harness.js";
 

@@ -10,6 +10,7 @@
  * still sampled.
  */
 import { describe, expect, test } from "vitest";
+import { NO_TIMEOUT } from "../no-timeout.js";
 import {
   type CrashCase,
   type CrashPlan,
@@ -20,8 +21,7 @@ import {
   nodeCase,
   runCrashPoints,
   snapshotCase,
-} from "../../../src/sim/index.js";
-import { NO_TIMEOUT } from "../no-timeout.js";
+} from "./index.js";
 import { answersBeforeItSyncs, doesNotSyncBatches, doesNotSyncFolder, namesBeforeItSyncs } from "./wrong-disks.js";
 
 const seeds = Number(process.env["CRASH_SEEDS"] ?? 1);

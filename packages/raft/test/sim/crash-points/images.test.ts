@@ -1,7 +1,7 @@
 /** The generator of crash images must produce every possible disk image once, and no impossible one. */
 import { describe, expect, test } from "vitest";
-import { applyEffect, type DiskState, type Effect, EMPTY_IMAGE, stateOf } from "../../../src/sim/crash-points/disk-state.js";
-import { imagesOf } from "../../../src/sim/crash-points/images.js";
+import { applyEffect, type DiskState, type Effect, EMPTY_IMAGE, stateOf } from "./disk-state.js";
+import { imagesOf } from "./images.js";
 
 const SECTOR = 512;
 const ALL = { tears: Number.POSITIVE_INFINITY };

@@ -1,6 +1,6 @@
 /** Self-managing clusters under deploys, scaling and faults. DEPLOYMENT_SEEDS and DEPLOYMENT_FIRST_SEED choose the runs. */
 import { expect, test } from "vitest";
-import { simulateDeployment } from "../../../src/sim/index.js";
+import { simulateDeployment } from "./simulate-deployment.js";
 
 const FIRST = Number(process.env["DEPLOYMENT_FIRST_SEED"] ?? 1);
 const COUNT = Number(process.env["DEPLOYMENT_SEEDS"] ?? 20);

@@ -6,7 +6,8 @@
 
 import type { Configuration } from "../../../src/core/index.js";
 import { submitChange, submitTransfer } from "../../../src/runtime/group/requests.js";
-import { encodeMessage, memberName, type NodeHost } from "../../../src/runtime/index.js";
+import { encodeMessage, type NodeHost } from "../../../src/runtime/index.js";
+import { memberName } from "../../../src/runtime/member-id.js";
 import { folderOf } from "../../../src/runtime/process/group-folders.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { CHANGE } from "../../runtime/host/recovery-world.js";

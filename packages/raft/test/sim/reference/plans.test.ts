@@ -3,7 +3,8 @@
  * versions generate different plans from the same seeds.
  */
 import { expect, test } from "vitest";
-import { type Plan, registers, World } from "../../../src/sim/index.js";
+import { type Plan, registers } from "../../../src/sim/index.js";
+import { World } from "../../../src/sim/world.js";
 
 test("a member whose newest snapshot is corrupt starts from an older one, whose configuration all nodes have compacted", () => {
   const plan: Plan = {

@@ -1,6 +1,7 @@
 /** Traces of simulated clusters, and their check by the reference model. */
-import { drawPlan, type Incident, type Plan, registers, SeededRandom, World } from "../../../src/sim/index.js";
+import { drawPlan, type Incident, type Plan, registers, SeededRandom } from "../../../src/sim/index.js";
 import { Reference, type TraceRecord } from "../../../src/sim/reference/index.js";
+import { World } from "../../../src/sim/world.js";
 
 export type Trace = readonly TraceRecord[];
 

@@ -1,18 +1,12 @@
 /** Complete nodes with default timeouts, on slow links and disks. It measures what callers see, and what crosses the network. */
 import { defineMachine } from "../../../src/index.js";
 import { createSimdFolder } from "../../../src/platform/crc32c-simd.js";
+import { checkNodeOptions } from "../../../src/runtime/api/options.js";
 import { accelerateCrc32c } from "../../../src/runtime/crc32c.js";
 import { submitProposal, submitRead } from "../../../src/runtime/group/requests.js";
 import { openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
-import {
-  checkNodeOptions,
-  type GroupHost,
-  type NodeEvent,
-  NodeHost,
-  type RaftError,
-  type RaftNodeOptions,
-  type StateMachine,
-} from "../../../src/runtime/index.js";
+import type { GroupHost } from "../../../src/runtime/host/group-host.js";
+import { type NodeEvent, NodeHost, type RaftError, type RaftNodeOptions, type StateMachine } from "../../../src/runtime/index.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
 import type { LinkCapacity } from "../../../src/sim/ports/virtual-links.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";

@@ -14,8 +14,8 @@ import {
   type SimulatedNode,
   simulate,
   type Workload,
-  World,
 } from "../../../src/sim/index.js";
+import { World } from "../../../src/sim/world.js";
 import { unversioned, version1 } from "./box-office.js";
 
 const CALM = { nodes: 3, standby: 0, kinds: [], stormMicros: 300_000 };

@@ -1,6 +1,6 @@
 /** Versioned machines with non-deterministic commands, under faults and rolling deploys. `npm run suite -- versioned` runs more. */
 import { expect, test } from "vitest";
-import { World } from "../../../src/sim/index.js";
+import { World } from "../../../src/sim/world.js";
 import { NO_TIMEOUT } from "../no-timeout.js";
 import { runOf } from "./workload.js";
 

@@ -395,11 +395,6 @@ export class MembershipWork {
   settleAll(error: () => RaftError): void {
     for (const pending of this.#pending) this.#finish(pending, error());
   }
-
-  /** @deprecated Use `recordPastMembership`. */
-  heardPast(id: MemberId, wasMember: boolean): void {
-    this.recordPastMembership(id, wasMember);
-  }
 }
 
 /** The progress of the change in flight, as far as this node knows. */

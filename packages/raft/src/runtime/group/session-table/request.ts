@@ -89,7 +89,7 @@ export function decodeSessionRequest(bytes: Uint8Array): SessionRequest | null {
   return decoded.ok ? decoded.value : null;
 }
 
-/** @internal The request in the data of a session entry, for tools that display the log. Returns null for a malformed entry. */
+/** The request in the data of a session entry, for tools that display the log. Returns null for a malformed entry. */
 export function decodeSessionEntry(data: Uint8Array): SessionRequest | null {
   const stamp = readStamp(data);
   return stamp === null ? null : decodeSessionRequest(stamp.request);

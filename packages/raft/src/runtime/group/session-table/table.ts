@@ -253,11 +253,6 @@ export class SessionTable {
     this.#changed?.clear();
     return changed;
   }
-
-  /** @deprecated Use `updateNextExpiry`. */
-  lookForNextExpiry(): void {
-    this.updateNextExpiry();
-  }
 }
 
 function expiryOf({ lastUsed, expireAfter }: Session): Micros {

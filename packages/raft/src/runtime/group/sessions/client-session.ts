@@ -29,7 +29,6 @@ export interface OpenRequest {
 /**
  * Opens or resumes a session. If the response to an attempt is lost, the session that it opened simply expires. Returns a
  * function that abandons the request, or null if it was settled synchronously.
- * @internal
  */
 export function openClientSession<Machine extends StateMachine>(
   node: RequestTarget<Machine>,
@@ -47,7 +46,7 @@ export function openClientSession<Machine extends StateMachine>(
   });
 }
 
-/** @internal The client's state for an open session. */
+/** The client's state for an open session. */
 export class ClientSession<Machine extends StateMachine> {
   readonly id: Index;
   readonly expireAfter: Micros;

@@ -51,7 +51,7 @@ const backupHead = struct<BackupHead>({
 const LENGTH_UNIT = 512;
 const LENGTH_REMAINDER = 32;
 
-/** @internal Encodes a backup. */
+/** Encodes a backup. */
 export class BackupWriter {
   #checksum = 0;
   #frames = 0;
@@ -136,7 +136,7 @@ export interface BackupContent {
   readonly entry?: (entry: Entry) => void;
 }
 
-/** @internal Reads and validates a backup from chunks of any size. Throws a DecodeError at the first problem. */
+/** Reads and validates a backup from chunks of any size. Throws a DecodeError at the first problem. */
 export class BackupReader {
   readonly #content: BackupContent;
   readonly #body = new BodyReader();

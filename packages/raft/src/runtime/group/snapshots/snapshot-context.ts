@@ -20,8 +20,6 @@ export interface SnapshotParts {
   readonly raft: Raft;
   readonly driver: { feed(input: (raft: Raft, now: Micros) => void): void; stateReplaced(): void };
   readonly runner: MachineRunner<StateMachine>;
-  /** @deprecated Use `runner`. */
-  readonly host: MachineRunner<StateMachine>;
   readonly files: SnapshotStore;
   readonly log: GroupLog;
   readonly peers: Pick<GroupPeers, "free" | "reaches">;

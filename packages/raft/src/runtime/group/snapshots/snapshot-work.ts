@@ -14,7 +14,7 @@
  * A snapshot captures the state machine, the sessions and the configuration. core/snapshot decides what to send to a follower.
  */
 import { invariant } from "../../../core/invariants.js";
-import type { SnapshotMetadata, SnapshotReadRequest, SnapshotWriteRequest } from "../../../core/output.js";
+import type { SnapshotMetadata, SnapshotReadRequest } from "../../../core/output.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Entry, Index, LogPosition, Micros, Term } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
@@ -325,41 +325,6 @@ export class SnapshotWork implements Snapshotter {
   /** Runs `body` once the state machine is no longer busy. */
   whenIdle(body: () => void): void {
     this.#postponed.push(() => this.isStopped || body());
-  }
-
-  /** @deprecated Use `throttle`. */
-  get pace(): Throttle {
-    return this.throttle;
-  }
-
-  /** @deprecated Use `compaction`. */
-  get freeing(): LogCompaction {
-    return this.compaction;
-  }
-
-  /** @deprecated Use `earlySnapshots`. */
-  get trimming(): EarlySnapshots {
-    return this.earlySnapshots;
-  }
-
-  /** @deprecated Use `earlySnapshots.review`. */
-  considerTrimming(): void {
-    this.earlySnapshots.review();
-  }
-
-  /** @deprecated Use `takeover.writeChunk`. */
-  writeChunk(request: SnapshotWriteRequest): void {
-    this.takeover.writeChunk(request);
-  }
-
-  /** @deprecated Use `takeover.dropPartial`. */
-  dropPartial(): void {
-    this.takeover.dropPartial();
-  }
-
-  /** @deprecated Use `compaction.freeLog`. */
-  freeLog(): void {
-    this.compaction.freeLog();
   }
 }
 

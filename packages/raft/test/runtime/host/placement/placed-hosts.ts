@@ -1,11 +1,12 @@
 /** Virtual hosts with the option `placement`, and the calls of an operator. */
 import type { Configuration, MemberId } from "../../../../src/core/index.js";
+import type { RaftHostOptions } from "../../../../src/runtime/facade/raft-host.js";
 import type { Group } from "../../../../src/runtime/group/group.js";
 import { submitRead } from "../../../../src/runtime/group/requests.js";
 import type { SavedState } from "../../../../src/runtime/group/snapshots/backup-file.js";
 import { ownIdOf, placementOf } from "../../../../src/runtime/host/host-view.js";
 import { votersOf } from "../../../../src/runtime/host/placement/placement.js";
-import type { PlacementStatus, RaftHostOptions } from "../../../../src/runtime/index.js";
+import type { PlacementStatus } from "../../../../src/runtime/host/placement/status.js";
 import { memberName } from "../../../../src/runtime/member-id.js";
 import { runTask } from "../../../../src/runtime/task.js";
 import { Fleet } from "../fleet.js";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { submitChange } from "../../../../src/runtime/group/requests.js";
 import type { Survey } from "../../../../src/runtime/host/group-surveys.js";
 import { hostsOf, listOf, placementOf, revisionOf } from "../../../../src/runtime/host/host-view.js";
-import type { RetirementProgress } from "../../../../src/runtime/index.js";
+import type { RetirementProgress } from "../../../../src/runtime/host/placement/status.js";
 import { CHANGE } from "../recovery-world.js";
 import { backupWith, namesOf, PlacedHosts } from "./placed-hosts.js";
 

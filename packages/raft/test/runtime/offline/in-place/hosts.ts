@@ -1,20 +1,21 @@
 /** Three hosts that run real replicas on a virtual network, each on a `MemoryTree`. */
 
 import { hexadecimal } from "../../../../src/runtime/cluster-id.js";
+import { checkReplicaOptions } from "../../../../src/runtime/discovery/options.js";
+import { ReplicaHost, type ReplicaPorts } from "../../../../src/runtime/discovery/replica-host.js";
 import { findWorkingCluster } from "../../../../src/runtime/discovery/working-cluster.js";
 import { submitProposal } from "../../../../src/runtime/group/requests.js";
-import { checkReplicaOptions, ReplicaHost, type ReplicaPorts } from "../../../../src/runtime/index.js";
 import { worstOf } from "../../../../src/runtime/log/finding.js";
 import { finishRecovery, type RecoveryOutcome } from "../../../../src/runtime/offline/in-place.js";
 import { type ScannedDirectory, scanDirectory } from "../../../../src/runtime/offline/scan-directory.js";
 import type { Transport } from "../../../../src/runtime/ports.js";
 import { runTask, type Task } from "../../../../src/runtime/task.js";
-import { runSync } from "../../../../src/sim/crash-points/run-sync.js";
-import { appendCommand, NumberList } from "../../../../src/sim/deployment/number-list.js";
 import { SeededRandom } from "../../../../src/sim/ports/random.js";
 import { Scheduler } from "../../../../src/sim/ports/scheduler.js";
 import { VirtualClock } from "../../../../src/sim/ports/virtual-clock.js";
 import { VirtualNetwork } from "../../../../src/sim/ports/virtual-network.js";
+import { runSync } from "../../../sim/crash-points/run-sync.js";
+import { appendCommand, NumberList } from "../../../sim/deployment/number-list.js";
 import { MemoryTree, Process } from "./memory-tree.js";
 
 const SECOND = 1_000_000;

@@ -6,8 +6,8 @@ import { finishRecovery, prepareRecovery } from "../../../../src/runtime/offline
 import { recoverDirectory } from "../../../../src/runtime/offline/recover.js";
 import { Refusal } from "../../../../src/runtime/offline/refusal.js";
 import { perform, runTask, type Task } from "../../../../src/runtime/task.js";
-import { runSync, STOPPED_CLOCK } from "../../../../src/sim/crash-points/run-sync.js";
 import { SeededRandom } from "../../../../src/sim/ports/random.js";
+import { runSync, STOPPED_CLOCK } from "../../../sim/crash-points/run-sync.js";
 import { afterStart, clusterOf, type Host, Hosts, PREVIOUS, resultOf, scan } from "./hosts.js";
 import { type MemoryTree, Process } from "./memory-tree.js";
 

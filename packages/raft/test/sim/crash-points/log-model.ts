@@ -2,8 +2,8 @@
  * The expected log after each batch, written from the rules and not from the code under test. An entry replaces the one at its
  * index and removes all above. A new log start removes everything up to it, and without `keepSuffix` everything above as well.
  */
-import type { Entry, HardState, Index, LogPosition, PersistBatch } from "../../core/index.js";
-import type { RecoveredGroup } from "../../runtime/log/group-log.js";
+import type { Entry, HardState, Index, LogPosition, PersistBatch } from "../../../src/core/index.js";
+import type { RecoveredGroup } from "../../../src/runtime/log/group-log.js";
 
 export interface LogState {
   readonly hardState: HardState;

@@ -2,9 +2,9 @@
  * Repeatedly replaces the identity file, as bootstrap and every startup do. After a crash, the file must hold the last completed
  * version or a later one that was being written. It must never be missing or a mixture of versions.
  */
-import type { Disk } from "../../runtime/ports.js";
-import { type Identity, readIdentity, writeIdentity } from "../../runtime/process/identity.js";
-import { runTask } from "../../runtime/task.js";
+import type { Disk } from "../../../src/runtime/ports.js";
+import { type Identity, readIdentity, writeIdentity } from "../../../src/runtime/process/identity.js";
+import { runTask } from "../../../src/runtime/task.js";
 import { RecordingDisk } from "./recording-disk.js";
 import type { CrashCase } from "./run.js";
 import { runSync } from "./run-sync.js";
@@ -15,7 +15,7 @@ export interface ExpectedIdentity {
   readonly high: number;
 }
 
-/** @internal Options of `identityCase`. */
+/** Options of `identityCase`. */
 export interface IdentityCaseOptions {
   readonly operations: number;
   readonly wrap?: (disk: Disk) => Disk;
@@ -43,7 +43,7 @@ const describe = (identity: Identity | null): string =>
         typeof value === "bigint" ? value.toString() : value,
       );
 
-/** @internal The identity of a node is replaced again and again. */
+/** The identity of a node is replaced again and again. */
 export function identityCase({
   operations,
   wrap = (disk) => disk,

@@ -12,7 +12,7 @@ import {
   type DiskErrorCode,
   type DiskFile,
   type DiskResult,
-} from "../../runtime/ports.js";
+} from "../../../src/runtime/ports.js";
 import { applyEffect, type Content, copyOf, type DiskState, type Effect, EMPTY_IMAGE, folderOf, stateOf } from "./disk-state.js";
 
 /** Calls `complete` when the operation is to take effect: at once, or later. */

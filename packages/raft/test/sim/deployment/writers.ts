@@ -1,8 +1,8 @@
 /** Writes continuously through the ready replicas, and records what was acknowledged. */
-import type { Micros } from "../../core/types.js";
-import { submitProposal } from "../../runtime/group/requests.js";
-import type { SeededRandom } from "../ports/random.js";
-import type { Scheduler } from "../ports/scheduler.js";
+import type { Micros } from "../../../src/core/types.js";
+import { submitProposal } from "../../../src/runtime/group/requests.js";
+import type { SeededRandom } from "../../../src/sim/ports/random.js";
+import type { Scheduler } from "../../../src/sim/ports/scheduler.js";
 import { type Fleet, SECOND } from "./fleet.js";
 import { appendCommand } from "./number-list.js";
 

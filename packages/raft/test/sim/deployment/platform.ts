@@ -4,9 +4,9 @@
  * In a calm run, that must be enough: deleting a disk must never cost the quorum. With crashes and partitions, a departure can
  * time out, and no protocol survives the loss of a majority's disks. The orchestrator then keeps a disk that is still needed.
  */
-import type { Micros } from "../../core/types.js";
-import type { SeededRandom } from "../ports/random.js";
-import type { Scheduler } from "../ports/scheduler.js";
+import type { Micros } from "../../../src/core/types.js";
+import type { SeededRandom } from "../../../src/sim/ports/random.js";
+import type { Scheduler } from "../../../src/sim/ports/scheduler.js";
 import type { DeploymentChecks } from "./checks.js";
 import type { DeploymentFaults } from "./faults.js";
 import { type Fleet, type Pod, SECOND } from "./fleet.js";

@@ -1,5 +1,5 @@
 /** What people do to data directories: they copy, rename and delete them. checks.ts has the invariants that must survive this. */
-import { LOCK_CHECK_MICROS } from "../../runtime/process/lock-watch.js";
+import { LOCK_CHECK_MICROS } from "../../../src/runtime/process/lock-watch.js";
 import { type Pod, SECOND } from "./fleet.js";
 import type { Platform, PlatformParts } from "./platform.js";
 import type { Writers } from "./writers.js";

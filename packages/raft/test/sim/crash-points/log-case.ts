@@ -5,16 +5,16 @@
  *
  * The recovered log must equal the log after one of the batches, and include every batch that was reported as durable.
  */
-import type { Entry, EntryType, HardState, Index, PersistBatch } from "../../core/index.js";
-import type { GroupLog, RecoveredGroup } from "../../runtime/log/group-log.js";
-import { openLog } from "../../runtime/log/open-log.js";
-import type { Owner } from "../../runtime/log/owner-block.js";
-import type { WriteAheadLog } from "../../runtime/log/write-ahead-log.js";
-import type { Disk } from "../../runtime/ports.js";
-import { runTask } from "../../runtime/task.js";
-import { SeededRandom } from "../ports/random.js";
-import { Scheduler } from "../ports/scheduler.js";
-import { VirtualClock } from "../ports/virtual-clock.js";
+import type { Entry, EntryType, HardState, Index, PersistBatch } from "../../../src/core/index.js";
+import type { GroupLog, RecoveredGroup } from "../../../src/runtime/log/group-log.js";
+import { openLog } from "../../../src/runtime/log/open-log.js";
+import type { Owner } from "../../../src/runtime/log/owner-block.js";
+import type { WriteAheadLog } from "../../../src/runtime/log/write-ahead-log.js";
+import type { Disk } from "../../../src/runtime/ports.js";
+import { runTask } from "../../../src/runtime/task.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { Scheduler } from "../../../src/sim/ports/scheduler.js";
+import { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { describeLog, EMPTY_LOG, type LogState, lastOf, matching, termAt, withBatch } from "./log-model.js";
 import { RecordingDisk } from "./recording-disk.js";
 import type { CrashCase } from "./run.js";
@@ -41,7 +41,7 @@ export interface LogFound {
   readonly next: PersistBatch;
 }
 
-/** @internal Options of `logCase`. */
+/** Options of `logCase`. */
 export interface LogCaseOptions {
   readonly seed: number;
   /** The workload ends after this many disk operations. */
@@ -50,13 +50,13 @@ export interface LogCaseOptions {
   readonly wrap?: (disk: Disk) => Disk;
 }
 
-/** @internal The result of `logCase`. */
+/** The result of `logCase`. */
 export interface LogCase extends CrashCase<ExpectedLog, LogFound> {
   /** How often each kind of batch and restart occurred. */
   readonly shapes: ReadonlyMap<string, number>;
 }
 
-/** @internal A log with batches of every shape, restarts and released segments. */
+/** A log with batches of every shape, restarts and released segments. */
 export function logCase(options: LogCaseOptions): LogCase {
   const workload = new LogWorkload(options);
   workload.run();

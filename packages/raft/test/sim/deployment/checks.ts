@@ -9,16 +9,18 @@
  * - No Displacement: no member receives a message from a copy, and no configuration records a copy's address.
  * - Owned Directory: once a directory is deleted or renamed, no further entry counts as durable in it.
  */
-import type { Configuration } from "../../core/membership/configuration.js";
-import { joint } from "../../core/membership/membership-change.js";
-import { hasQuorum, isJoint } from "../../core/membership/quorum.js";
-import type { Raft } from "../../core/raft.js";
-import type { ConfigurationAt } from "../../core/state.js";
-import type { Index, MemberId, Micros } from "../../core/types.js";
-import { type Hello, type MembershipPolicy, memberName, type NodeEvent } from "../../runtime/index.js";
-import { RaftRules } from "../checks/raft-rules.js";
-import type { Scheduler } from "../ports/scheduler.js";
-import { Reference, type TraceRecord } from "../reference/index.js";
+import type { Configuration } from "../../../src/core/membership/configuration.js";
+import { joint } from "../../../src/core/membership/membership-change.js";
+import { hasQuorum, isJoint } from "../../../src/core/membership/quorum.js";
+import type { Raft } from "../../../src/core/raft.js";
+import type { ConfigurationAt } from "../../../src/core/state.js";
+import type { Index, MemberId, Micros } from "../../../src/core/types.js";
+import type { MembershipPolicy } from "../../../src/runtime/discovery/policy.js";
+import type { Hello, NodeEvent } from "../../../src/runtime/index.js";
+import { memberName } from "../../../src/runtime/member-id.js";
+import { RaftRules } from "../../../src/sim/checks/raft-rules.js";
+import type { Scheduler } from "../../../src/sim/ports/scheduler.js";
+import { Reference, type TraceRecord } from "../../../src/sim/reference/index.js";
 import { type FleetObserver, type Pod, SECOND } from "./fleet.js";
 
 /** How long after SIGTERM a leader may still act on the departure: the wait to leave, a process pause, and the notice's validity. */

@@ -1,7 +1,7 @@
 /** The background faults of a deployment simulation: crashes, pauses, partitions, and an unreliable discovery service. */
-import type { Micros } from "../../core/types.js";
-import type { SeededRandom } from "../ports/random.js";
-import type { Scheduler } from "../ports/scheduler.js";
+import type { Micros } from "../../../src/core/types.js";
+import type { SeededRandom } from "../../../src/sim/ports/random.js";
+import type { Scheduler } from "../../../src/sim/ports/scheduler.js";
 import { type Fleet, type Pod, SECOND } from "./fleet.js";
 
 export interface FaultParts {

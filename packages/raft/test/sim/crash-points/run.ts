@@ -6,13 +6,13 @@
  * Everything runs in one thread without clocks or randomness. The first error names the effect and what the disk kept, so that it
  * can be reproduced.
  */
-import { errorMessage } from "../../core/error-message.js";
-import type { Disk } from "../../runtime/ports.js";
+import { errorMessage } from "../../../src/core/error-message.js";
+import type { Disk } from "../../../src/runtime/ports.js";
 import { applyEffect, copyOf, type DiskState, describeEffect, stateOf } from "./disk-state.js";
 import { imagesOf } from "./images.js";
 import { type Expectation, type Recording, RecordingDisk } from "./recording-disk.js";
 
-/** @internal A recorded workload, and what must hold after a crash at any point of it. */
+/** A recorded workload, and what must hold after a crash at any point of it. */
 export interface CrashCase<Expected, Found> {
   readonly name: string;
   readonly recording: Recording<Expected>;
@@ -30,7 +30,7 @@ export interface CrashCase<Expected, Found> {
   readonly unread?: (path: string) => boolean;
 }
 
-/** @internal How thoroughly the crash points are tried. */
+/** How thoroughly the crash points are tried. */
 export interface CrashPlan {
   /** The number of points at which each write is torn. Infinity tears it at every byte that makes a difference. */
   readonly tears: number;
@@ -45,7 +45,7 @@ export interface CrashPlan {
   readonly secondTears: number;
 }
 
-/** @internal Statistics of a crash-point run. */
+/** Statistics of a crash-point run. */
 export interface CrashReport {
   readonly name: string;
   /** Disk operations of the workload, of every kind. */
@@ -63,7 +63,7 @@ export interface CrashReport {
 
 class Complaint extends Error {}
 
-/** @internal Crashes a workload after each effect on the disk, and checks every disk that the crash may leave. */
+/** Crashes a workload after each effect on the disk, and checks every disk that the crash may leave. */
 export function runCrashPoints<Expected, Found>(of: CrashCase<Expected, Found>, plan: CrashPlan): CrashReport {
   const { name, recording } = of;
   const { operations } = recording;

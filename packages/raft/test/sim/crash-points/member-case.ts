@@ -5,13 +5,14 @@
  * When reopened on its own, the member must honor every term, vote, acknowledgement and snapshot installation that it has
  * reported, and must hold only entries that a leader created.
  */
-import type { Entry, Index, Message, Term } from "../../core/index.js";
-import { crc32c, memberName, type NodeEvent } from "../../runtime/index.js";
-import type { Disk, Transport } from "../../runtime/ports.js";
-import { decodePayload } from "../../runtime/wire/payload.js";
-import { SeededRandom } from "../ports/random.js";
-import { Scheduler } from "../ports/scheduler.js";
-import { VirtualNetwork } from "../ports/virtual-network.js";
+import type { Entry, Index, Message, Term } from "../../../src/core/index.js";
+import { crc32c, type NodeEvent } from "../../../src/runtime/index.js";
+import { memberName } from "../../../src/runtime/member-id.js";
+import type { Disk, Transport } from "../../../src/runtime/ports.js";
+import { decodePayload } from "../../../src/runtime/wire/payload.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { Scheduler } from "../../../src/sim/ports/scheduler.js";
+import { VirtualNetwork } from "../../../src/sim/ports/virtual-network.js";
 import { RecordingDisk } from "./recording-disk.js";
 import type { CrashCase } from "./run.js";
 import { addressOf, openNode, proposeTo, startNode, type VirtualNode } from "./virtual-node.js";
@@ -43,7 +44,7 @@ export interface MemberFound {
   readonly operations: readonly number[];
 }
 
-/** @internal Options of `memberCase`. */
+/** Options of `memberCase`. */
 export interface MemberCaseOptions {
   readonly seed: number;
   readonly operations: number;
@@ -52,7 +53,7 @@ export interface MemberCaseOptions {
   readonly wrap?: (disk: Disk) => Disk;
 }
 
-/** @internal The result of `memberCase`. */
+/** The result of `memberCase`. */
 export interface MemberCase extends CrashCase<ExpectedMember, MemberFound> {
   /** How often the member emitted each type of event. */
   readonly happened: ReadonlyMap<string, number>;
@@ -60,7 +61,7 @@ export interface MemberCase extends CrashCase<ExpectedMember, MemberFound> {
 
 const NOTHING: ExpectedMember = { boot: 0, term: 0, vote: null, acknowledged: { index: 0, term: 0 } };
 
-/** @internal One member of three, which votes, leads, is partitioned and receives snapshots. */
+/** One member of three, which votes, leads, is partitioned and receives snapshots. */
 export function memberCase(options: MemberCaseOptions): MemberCase {
   const history = new ClusterHistory(options);
   history.run();

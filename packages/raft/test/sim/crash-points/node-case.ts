@@ -5,12 +5,12 @@
  * After a crash, the boot number must be new, the term must not be lower, and the vote must be the same. What was durable must be
  * in the log or in the snapshot. Every acknowledged operation must be applied, in order, and none twice.
  */
-import type { Index, Term } from "../../core/index.js";
-import { crc32c } from "../../runtime/index.js";
-import type { Disk } from "../../runtime/ports.js";
-import { SeededRandom } from "../ports/random.js";
-import { Scheduler } from "../ports/scheduler.js";
-import { VirtualNetwork } from "../ports/virtual-network.js";
+import type { Index, Term } from "../../../src/core/index.js";
+import { crc32c } from "../../../src/runtime/index.js";
+import type { Disk } from "../../../src/runtime/ports.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { Scheduler } from "../../../src/sim/ports/scheduler.js";
+import { VirtualNetwork } from "../../../src/sim/ports/virtual-network.js";
 import { RecordingDisk } from "./recording-disk.js";
 import type { CrashCase } from "./run.js";
 import { commandOf, openNode, proposeTo, startNode, type VirtualNode } from "./virtual-node.js";
@@ -45,7 +45,7 @@ export interface NodeFound {
   readonly end: Pick<ExpectedNode, "term" | "vote" | "durable">;
 }
 
-/** @internal Options of `nodeCase`. */
+/** Options of `nodeCase`. */
 export interface NodeCaseOptions {
   readonly seed: number;
   readonly operations: number;
@@ -62,7 +62,7 @@ const NOTHING: ExpectedNode = {
   asked: 0,
 };
 
-/** @internal A single-node cluster, with snapshots, compaction and kills. */
+/** A single-node cluster, with snapshots, compaction and kills. */
 export function nodeCase(options: NodeCaseOptions): CrashCase<ExpectedNode, NodeFound> {
   return {
     name: `a single node, seed ${options.seed}`,

@@ -1,5 +1,5 @@
 /** The state machine of the deployment simulation. It keeps every command, so that any lost write can be named. */
-import type { CommittedEntry, StateMachine } from "../../runtime/index.js";
+import type { CommittedEntry, StateMachine } from "../../../src/runtime/index.js";
 
 const NO_RESULT = new Uint8Array(0);
 

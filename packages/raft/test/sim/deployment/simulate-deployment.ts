@@ -6,12 +6,13 @@
  * two election timeouts.
  */
 
-import { majority } from "../../core/membership/quorum.js";
-import { RECOVERY_ADVICE } from "../../runtime/discovery/applicant.js";
-import { submitQuery } from "../../runtime/group/requests.js";
-import { checkReplicaOptions, type MembershipPolicy } from "../../runtime/index.js";
-import { SeededRandom } from "../ports/random.js";
-import { Scheduler } from "../ports/scheduler.js";
+import { majority } from "../../../src/core/membership/quorum.js";
+import { RECOVERY_ADVICE } from "../../../src/runtime/discovery/applicant.js";
+import { checkReplicaOptions } from "../../../src/runtime/discovery/options.js";
+import type { MembershipPolicy } from "../../../src/runtime/discovery/policy.js";
+import { submitQuery } from "../../../src/runtime/group/requests.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { Scheduler } from "../../../src/sim/ports/scheduler.js";
 import { DeploymentChecks } from "./checks.js";
 import { DeploymentFaults } from "./faults.js";
 import { Fleet, type Pod, SECOND } from "./fleet.js";
@@ -20,7 +21,7 @@ import { NumberList } from "./number-list.js";
 import { Platform } from "./platform.js";
 import { Writers } from "./writers.js";
 
-/** @internal The result of `simulateDeployment`. */
+/** The result of `simulateDeployment`. */
 export interface DeploymentReport {
   /** The invariant that was violated, or null if the run passed. */
   readonly violation: string | null;
@@ -33,14 +34,7 @@ export interface DeploymentReport {
   readonly log: readonly string[];
 }
 
-/**
- * Runs one deployment simulation. The same seed always gives the same run.
- *
- * ```ts
- * const { violation, log } = simulateDeployment(42);
- * ```
- * @internal
- */
+/** Runs one deployment simulation. The same seed always gives the same run. */
 export function simulateDeployment(seed: number): DeploymentReport {
   return new DeploymentRun(seed).run();
 }

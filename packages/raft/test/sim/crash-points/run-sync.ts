@@ -1,6 +1,6 @@
 /** Runs tasks on a disk that completes every operation synchronously. */
-import type { Clock } from "../../runtime/ports.js";
-import { runTask, type Task } from "../../runtime/task.js";
+import type { Clock } from "../../../src/runtime/ports.js";
+import { runTask, type Task } from "../../../src/runtime/task.js";
 
 /** Returns the task's result. Throws if the task fails or does not finish at once. */
 export function runSync<T>(body: () => Task<T>): T {

@@ -1,15 +1,16 @@
 /** A whole node on virtual ports and a given disk, for workloads and for recoveries. */
 
-import { submitProposal } from "../../runtime/group/requests.js";
-import { LOG_LOST } from "../../runtime/group/status/status.js";
-import type { NodeEvent, RaftNodeOptions } from "../../runtime/index.js";
-import { checkNodeOptions, NodeHost } from "../../runtime/index.js";
-import type { Disk, Transport } from "../../runtime/ports.js";
-import { STORAGE_WARNINGS } from "../../runtime/process/data-directory.js";
-import type { SeededRandom } from "../ports/random.js";
-import type { Scheduler } from "../ports/scheduler.js";
-import { VirtualClock } from "../ports/virtual-clock.js";
-import type { VirtualNetwork } from "../ports/virtual-network.js";
+import { checkNodeOptions } from "../../../src/runtime/api/options.js";
+import { submitProposal } from "../../../src/runtime/group/requests.js";
+import { LOG_LOST } from "../../../src/runtime/group/status/status.js";
+import type { NodeEvent, RaftNodeOptions } from "../../../src/runtime/index.js";
+import { NodeHost } from "../../../src/runtime/index.js";
+import type { Disk, Transport } from "../../../src/runtime/ports.js";
+import { STORAGE_WARNINGS } from "../../../src/runtime/process/data-directory.js";
+import type { SeededRandom } from "../../../src/sim/ports/random.js";
+import type { Scheduler } from "../../../src/sim/ports/scheduler.js";
+import { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
+import type { VirtualNetwork } from "../../../src/sim/ports/virtual-network.js";
 import { encodeOperation, RecordMachine } from "./record-machine.js";
 
 const SECOND = 1_000_000;

@@ -3,13 +3,13 @@
  * aborted, rewritten under the same name, and pruned. After a crash, the two newest completed snapshots must load, and no
  * snapshot may be corrupt or incomplete.
  */
-import type { SnapshotMetadata } from "../../core/index.js";
-import type { SnapshotChunk } from "../../runtime/group/machine/machine-runner.js";
-import { BodyWriter } from "../../runtime/group/snapshots/snapshot-body.js";
-import { openSnapshots, type SnapshotStore } from "../../runtime/group/snapshots/snapshot-store.js";
-import type { Disk } from "../../runtime/ports.js";
-import { perform } from "../../runtime/task.js";
-import { SeededRandom } from "../ports/random.js";
+import type { SnapshotMetadata } from "../../../src/core/index.js";
+import type { SnapshotChunk } from "../../../src/runtime/group/machine/machine-runner.js";
+import { BodyWriter } from "../../../src/runtime/group/snapshots/snapshot-body.js";
+import { openSnapshots, type SnapshotStore } from "../../../src/runtime/group/snapshots/snapshot-store.js";
+import type { Disk } from "../../../src/runtime/ports.js";
+import { perform } from "../../../src/runtime/task.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { LOG_OWNER } from "./log-case.js";
 import { isSameBytes } from "./log-model.js";
 import { RecordingDisk } from "./recording-disk.js";
@@ -36,14 +36,14 @@ export interface SnapshotFound {
   readonly loaded: ReadonlyMap<number, readonly Uint8Array[] | string>;
 }
 
-/** @internal Options of `snapshotCase`. */
+/** Options of `snapshotCase`. */
 export interface SnapshotCaseOptions {
   readonly seed: number;
   readonly operations: number;
   readonly wrap?: (disk: Disk) => Disk;
 }
 
-/** @internal Snapshots that are taken, received, given up and deleted. */
+/** Snapshots that are taken, received, given up and deleted. */
 export function snapshotCase(options: SnapshotCaseOptions): CrashCase<ExpectedSnapshots, SnapshotFound> {
   return {
     name: `the snapshots, seed ${options.seed}`,

@@ -2,9 +2,9 @@
  * The state machine for crash-point tests. It stores every operation number in order, plus a chained checksum, so that any two
  * different histories end in different states. Each operation returns the checksum so far.
  */
-import { ByteReader, ByteWriter } from "../../core/bytes.js";
-import type { CommittedEntry, StateMachine } from "../../runtime/api/state-machine.js";
-import { crc32c } from "../../runtime/crc32c.js";
+import { ByteReader, ByteWriter } from "../../../src/core/bytes.js";
+import type { CommittedEntry, StateMachine } from "../../../src/runtime/api/state-machine.js";
+import { crc32c } from "../../../src/runtime/crc32c.js";
 
 /** A command: the number of the operation, and padding. */
 export function encodeOperation(operation: number, filling: number): Uint8Array {

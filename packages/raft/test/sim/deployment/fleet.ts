@@ -1,22 +1,17 @@
 /** The simulated platform: pods with disks and addresses, which run real `ReplicaHost`s on virtual ports, and its discovery service. */
 
-import type { Raft } from "../../core/raft.js";
-import type { Micros } from "../../core/types.js";
-import type { ErrorSubject } from "../../runtime/api/structured-error.js";
-import {
-  checkReplicaOptions,
-  type Hello,
-  type NodeEvent,
-  ReplicaHost,
-  type ReplicaOptions,
-  type Transport,
-} from "../../runtime/index.js";
-import { SeededRandom } from "../ports/random.js";
-import type { Scheduler } from "../ports/scheduler.js";
-import { VirtualClock } from "../ports/virtual-clock.js";
-import { VirtualDisk } from "../ports/virtual-disk.js";
-import { VirtualNetwork } from "../ports/virtual-network.js";
-import { TracedRaft, type TraceRecord } from "../reference/index.js";
+import type { Raft } from "../../../src/core/raft.js";
+import type { Micros } from "../../../src/core/types.js";
+import type { ErrorSubject } from "../../../src/runtime/api/structured-error.js";
+import { checkReplicaOptions, type ReplicaOptions } from "../../../src/runtime/discovery/options.js";
+import { ReplicaHost } from "../../../src/runtime/discovery/replica-host.js";
+import type { Hello, NodeEvent, Transport } from "../../../src/runtime/index.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import type { Scheduler } from "../../../src/sim/ports/scheduler.js";
+import { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
+import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
+import { VirtualNetwork } from "../../../src/sim/ports/virtual-network.js";
+import { TracedRaft, type TraceRecord } from "../../../src/sim/reference/index.js";
 import { NumberList } from "./number-list.js";
 
 export const SECOND: Micros = 1_000_000;
