@@ -71,6 +71,19 @@ it("proposes an expiry again only after the first proposal has failed", () => {
   expect(member.run(3000)).not.toBeNull();
 });
 
+it("retries a refused expiry within two checks, however often it is refused", () => {
+  const member = new Member();
+  member.held = [];
+  member.store.grant(1n, 2);
+  member.run(2500);
+  for (let refusals = 0; refusals < 50; refusals += 1) {
+    expect(member.held).toHaveLength(1);
+    member.held.pop()?.();
+    member.run(LEASE_POLL_MS);
+  }
+  expect(member.timer.keeper.expected).toBe(1);
+});
+
 it("counts from the election, however long the term had no leader", () => {
   const member = new Member();
   member.timer.poll();

@@ -21,7 +21,7 @@ export const LEASE_POLL_MS = 100;
 const MAX_GAP_MS = 500;
 /** A quorum that is silent for longer than this counts as an interruption. */
 const QUORUM_GAP_MS = 500;
-/** An expired lease that is still in the table is reported again after this time. */
+/** An expired lease that is still in the table is reported again after this time, unless `recheck` is called first. */
 const AGAIN_MS = 2000;
 /** Every lease is checked at least this often, so that the keeper soon forgets leases that were revoked early. */
 const LOOKAHEAD_MS = 30_000;
@@ -74,6 +74,8 @@ export class LeaseKeeper {
   /** The leases to check, in buckets of 100 ms, and the next bucket that is due. */
   private readonly slots = new Map<number, Lease[]>();
   private nextSlot = 0;
+  /** The leases that were reported as expired, by ID and in that order. They are in no bucket. */
+  private readonly reported = new Map<bigint, { readonly lease: Lease; readonly at: number }>();
   /** Maps a renewal's log index to a time. Ascending in both fields. */
   private moments: Moment[] = [];
   /** The last checkpoint that was merged into `moments`. */
@@ -106,7 +108,18 @@ export class LeaseKeeper {
     const gainedMs = checkpoint !== null && (isNew || isInterrupted) ? this.merge(checkpoint) : 0;
     this.merged = checkpoint;
     this.scheduleLeases(table, isNew && gainedMs > RESCHEDULE_AFTER_MS);
+    for (const [id, { at }] of this.reported) {
+      if (this.elapsed - at < AGAIN_MS) break;
+      this.recheck(id);
+    }
     return gap <= MAX_GAP_MS ? this.due(table, leader) : [];
+  }
+
+  /** Call it when the expiry of a lease has an outcome. If the expiry was refused, the lease is reported again promptly. */
+  recheck(id: bigint): void {
+    const lease = this.reported.get(id)?.lease;
+    this.reported.delete(id);
+    if (lease !== undefined && this.table?.get(id) === lease) this.schedule(lease, 0);
   }
 
   /** The ages that the leader should propose as a checkpoint. Empty if none is due. Call it right after `check`. */
@@ -127,12 +140,12 @@ export class LeaseKeeper {
 
   /** No lease is scheduled. */
   get isIdle(): boolean {
-    return this.slots.size === 0;
+    return this.slots.size === 0 && this.reported.size === 0;
   }
 
   /** Scheduled leases, including some that have ended. */
   get expected(): number {
-    let count = 0;
+    let count = this.reported.size;
     for (const leases of this.slots.values()) count += leases.length;
     return count;
   }
@@ -175,7 +188,7 @@ export class LeaseKeeper {
           continue;
         }
         expired.push({ id: lease.id, renewedAt: lease.renewedAt });
-        this.schedule(lease, AGAIN_MS);
+        this.reported.set(lease.id, { lease, at: this.elapsed });
       }
       this.slots.delete(this.nextSlot);
     }
@@ -187,6 +200,7 @@ export class LeaseKeeper {
     if (isOutdated || table !== this.table) {
       this.table = table;
       this.slots.clear();
+      this.reported.clear();
       for (const lease of table.all()) this.schedule(lease, this.leftMs(lease));
     } else {
       for (let grant = this.seen?.next ?? null; grant !== null; grant = grant.next)

@@ -29,7 +29,7 @@ export const LEASE_SIMULATION: readonly Mutant[] = [
     {
       id: "LS04",
       title: "a lease never expires if the proposal to expire it is lost",
-      find: "this.schedule(lease, AGAIN_MS);",
+      find: "this.reported.set(lease.id, { lease, at: this.elapsed });",
       replace: "",
     },
     {

@@ -78,6 +78,12 @@ export const SERVER_LEASES: readonly Mutant[] = [
       replace: "leader === null",
     },
     {
+      id: "SX90",
+      title: "a refused expiry waits two seconds for its retry",
+      find: "this.keeper.recheck(expiry.id);",
+      replace: "",
+    },
+    {
       id: "SX13",
       title: "a restored cluster trusts the checkpoint of the old one",
       find: "leases.checkpoint?.clusterId === clusterId ? leases.checkpoint : null",
