@@ -39,7 +39,7 @@ export { TlsCredentials } from "./platform/tls/credentials.js";
 export { decodeAll, fieldsOf, Tag } from "./platform/tls/der.js";
 export { NO_TLS, tlsErrorText, UNTRUSTED } from "./platform/tls/error-texts.js";
 export { TLS_FIRST_BYTE } from "./platform/tls/handshakes.js";
-export { normalizedPem, textOf } from "./platform/tls/pem.js";
+export { normalizedPem } from "./platform/tls/pem.js";
 export { otherNames, serverIdentity } from "./platform/tls/server-identity.js";
 export { openReplica, validateReplicaOptions } from "./replica.js";
 export { formatAddress, type HostAndPort, parseAddress } from "./runtime/api/address.js";

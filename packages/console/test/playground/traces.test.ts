@@ -30,7 +30,6 @@ async function playToEnd(command: Command): Promise<Update> {
 test.each([
   ["as it was written", text],
   ["with a BOM and CRLF", `\ufeff${text.replaceAll("\n", "\r\n")}`],
-  ["in UTF-16", new Uint8Array(Buffer.from(`\ufeff${text}`, "utf16le"))],
   ["as a plan", JSON.stringify(plan, null, 1)],
 ])("a failing run %s plays up to its finding", async (_name, content) => {
   const { frame, history } = await playToEnd(open(content));

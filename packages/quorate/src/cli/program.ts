@@ -106,7 +106,7 @@ export async function run(
   const program = await build(args[0] === "serve" || args[0] === "etcd", actions, output, sources, (code) => {
     exitCode = code;
   });
-  attachLogin(program, environment, output.askPassword, warn);
+  attachLogin(program, environment, output.askPassword);
   try {
     // etcd's flags have Go's syntax, so commander must not see them.
     const etcdArgs = args[0] === "etcd" ? args.slice(1) : args.join(" ") === "help etcd" ? ["--help"] : null;

@@ -147,7 +147,7 @@ test("takes the password from a file, the environment or a prompt", async () => 
   expect(await put({ QUORATE_USER: "app:app-secret" })).toBe("0 OK");
   expect(await put({ QUORATE_USER: "app" }, ["app-secret"])).toBe("0 OK");
   expect(await quorate("put app/a 1 --user app")).toMatch(/^2 .*no terminal to ask for it: use --password-file/);
-  expect(await put({ QUORATE_USER: "app" })).toMatch(/^1 .*QUORATE_USER is ignored.*\n.*requires authentication/);
+  expect(await put({ QUORATE_USER: "app" })).toMatch(/^2 .*set QUORATE_PASSWORD, or remove QUORATE_USER/);
   expect(await put({ QUORATE_USER: ":app-secret" })).toMatch(/^2 .*QUORATE_USER has no user name/);
   expect(await withFile("\n")).toMatch(/^2 .*which is empty/);
   expect(await withFile("app\napp-secret\n")).toMatch(/^2 .*which has several lines/);
@@ -167,12 +167,6 @@ test("member commands send the password only to the given endpoints, not to an a
   expect((await ask(endpoints[0])).status).toBe(200);
   // A login at the other cluster would have failed with a wrong password.
   await expect(ask(other.endpoints[0])).rejects.toThrow("it rejected the token");
-});
-
-test("a script whose QUORATE_USER means something else keeps working", async () => {
-  const quorate = commandLine(await SecuredCluster.start(QUORATE));
-  const result = await quorate("put a 1", { environment: { QUORATE_USER: "service" } });
-  expect(result).toMatch(/^0 quorate: warning: QUORATE_USER is ignored.*\nOK$/);
 });
 
 test("a password in the wrong place is not repeated in the error", async () => {

@@ -169,10 +169,13 @@ describe("histories", () => {
     ["an empty file", ""],
     ["an empty array", "[]"],
     ["a history in which every operation failed", failed],
-  ])("%s is linearizable, with a hint", async (_, text) => {
+  ])("%s has no verdict", async (_, text) => {
     const result = await say(["-", "--model", "register"], text);
-    expect(result).toMatchObject({ code: 0, error: "" });
-    expect(result.out).toMatch(/^linearizable: 0 operations.*\nno operation in it can have happened: make sure/);
+    expect(result).toMatchObject({
+      code: 2,
+      out: "",
+      error: expect.stringContaining("has no operation that can have taken effect"),
+    });
   });
 
   it.each(["utf16le", "utf16be"])("may use Windows encodings: %s", async (encoding) => {
@@ -266,7 +269,7 @@ describe("invalid input gives a one-line error, exit code 2 and no verdict", () 
     [
       "nothing",
       ["-", "--model", "register", "--format", "jepsen-log"],
-      "standard input contains no events: expected lines such as 0 :invoke :read nil",
+      "standard input has no operation that can have taken effect",
     ],
     [
       '\n{:process "0", :type :invoke, :f :read}',
@@ -305,13 +308,12 @@ describe("invalid input gives a one-line error, exit code 2 and no verdict", () 
     expect(binary).toMatchObject({ code: 2, error: expect.stringContaining("is not valid UTF-8") });
   });
 
-  it("a value in another encoding, but not a comment", async () => {
-    const check = (comment: string, value: string) => {
-      const events = [":invoke", ":ok"].map((type) => `{:process 0, :type ${type}, :f :write, :value "${value}"} ; ${comment}\n`);
-      return say([file("latin1.edn", Buffer.from(events.join(""), "latin1")), "--model", "register"]);
-    };
-    expect(await check("été", "summer")).toMatchObject({ code: 0, error: "" });
-    expect(await check("summer", "été")).toMatchObject({ code: 2, error: expect.stringContaining("is not valid UTF-8") });
+  it("a file in another encoding", async () => {
+    const path = file("latin1.jsonl", Buffer.from(GOOD, "latin1"));
+    expect(await say([path, "--model", "register"])).toMatchObject({
+      code: 2,
+      error: expect.stringContaining("is not valid UTF-8"),
+    });
   });
 
   it("a memory budget above the Node.js heap limit", () => {

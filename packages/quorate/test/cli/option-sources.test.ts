@@ -1,5 +1,5 @@
 /** Options from environment variables and config files. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command, Option } from "commander";
@@ -48,34 +48,17 @@ const OTHER_SECRET = "fedcba9876543210".repeat(4);
 describe("a config file in Windows-1252", () => {
   const { QUORATE_DATA: _data, ...withoutData } = BASE;
   const latin1 = (text: string): string => file(Buffer.from(text, "latin1"));
-  const serve = (path: string, ...flags: string[]) => quorate(["serve", "--config", path, ...flags], withoutData);
+  const serve = (path: string) => quorate(["serve", "--config", path], withoutData);
 
-  it("does not start a new node, and names the value without quoting it", async () => {
+  it("is refused, without quoting a value", async () => {
     const path = latin1(`data: d\nsecret: é${SECRET}`);
-    expect(await serve(path)).toEqual({
-      code: 2,
-      text: `quorate: secret in ${path}, line 2 is not UTF-8: save the file as UTF-8\n`,
-    });
-    await expect(settingsOf(["--config-file", latin1("data-dir: données")])).rejects.toThrow(/^data-dir in .* is not UTF-8/);
+    const problem = "which is not valid UTF-8, or UTF-16 with a byte order mark: save it as UTF-8";
+    expect(await serve(path)).toEqual({ code: 2, text: `quorate: --config is "${path}", ${problem}\n` });
+    await expect(settingsOf(["--config-file", latin1("data-dir: données")])).rejects.toThrow(problem);
   });
 
-  it("starts a node that has data under the garbled value, with a warning whose advice keeps that data", async () => {
-    const [written, directory] = [join(folder, "données"), join(folder, "donn\uFFFDes")];
-    mkdirSync(directory);
-    writeFileSync(join(directory, "identity"), "");
-    const { settings, text } = await serve(latin1(`directory: ${written}`));
-    expect(settings).toMatchObject({ directory });
-    expect(text).toMatch(/warning: directory in .*, line 1 is not UTF-8/);
-    const { given } = await settingsOf(["--config-file", latin1(`data-dir: ${written}`)]);
-    expect(given.warnings.join()).toContain("is not UTF-8");
-    const escaped = JSON.stringify(written).replace("é", "\\uFFFD");
-    expect(await serve(file(`data: ${escaped}`))).toEqual({ code: 0, settings, text: "" });
-  });
-
-  it("is harmless in a comment, and in a value that a flag overrides", async () => {
-    expect(await serve(latin1("# é\ndata: d # é"))).toMatchObject({ code: 0, text: "" });
-    expect(await serve(latin1("data: é"), "--data", "d")).toMatchObject({ code: 0, text: "" });
-    expect((await settingsOf(["--config-file", latin1("name: a # é")])).given.warnings).toEqual([]);
+  it("can be rewritten to reach a directory whose name has replacement characters", async () => {
+    expect((await serve(file('data: "donn\\uFFFDes"'))).settings).toMatchObject({ directory: "donn\uFFFDes" });
   });
 });
 
@@ -96,6 +79,9 @@ describe("serve", () => {
     ["LF", YAML],
     ["a BOM and CRLF", `\uFEFF${YAML.replaceAll("\n", "\r\n")}`],
     ["CR", YAML.replaceAll("\n", "\r")],
+    ["document markers", `---\n${YAML}---\n# The end.\n`],
+    ["aliases", "name: &name é\ndata: C:\\data\ncluster-token: 007\npeer-listen: &own h:1\ncluster:\n  *name : *own\n  b: h:2"],
+    ["UTF-16 in big-endian order", Buffer.from(`\uFEFF${YAML}`, "utf16le").swap16()],
     ["UTF-16", Buffer.from(`\uFEFF${YAML}`, "utf16le")],
     [
       "JSON",
@@ -149,6 +135,10 @@ describe("serve", () => {
     ["config: other.yaml", 'unknown key "config"'],
     ["join: true\njoin: false", "line 2 repeats a key"],
     ["peer-listen: h:1\nlisten-peer: h:2", /peer-listen in .*line 1 and listen-peer in .*line 2 are both set/],
+    ["bootstrap: true\nno-bootstrap: true", "are both set"],
+    ["join: true\n---\njoin: false", "line 2 starts a second YAML document"],
+    [`secret: *${SECRET}`, "line 1 is an alias without an anchor"],
+    ["cluster-token: &a [*a]", "must be a single value"],
     ["join: maybe", 'line 1 is "maybe": it must be true or false'],
     ["election-ms: soon", /--election-ms is "soon".*\(--election-ms is set by election-ms in .*, line 1\)/],
     ["client-listen: [::1]:2379", "put quotes around"],
@@ -226,11 +216,6 @@ describe("the secret", () => {
     expect(overridden.settings).toMatchObject({ secret: SECRET });
   });
 
-  it("may follow a comment in another encoding", async () => {
-    const path = file(Buffer.from(`# clé de mai\n${SECRET}`, "latin1"));
-    expect((await quorate(["serve", "--secret-file", path], BASE)).settings).toMatchObject({ secret: `\n${SECRET}` });
-  });
-
   it.each([
     [["--secret", SECRET], {}, "use --secret-file or QUORATE_SECRET"],
     [[`--secret=${SECRET}`], {}, "use --secret-file or QUORATE_SECRET"],
@@ -238,8 +223,9 @@ describe("the secret", () => {
     [[], { QUORATE_SECRET: "01234567" }, "openssl rand -hex 32"],
     [[], { QUORATE_SECRET_FILE: "" }, "does not exist"],
     [[], { QUORATE_SECRET: SECRET, QUORATE_SECRET_FILE: "x" }, "QUORATE_SECRET and QUORATE_SECRET_FILE are both set"],
-    [["--secret-file", file(Buffer.alloc(64, 0x80))], {}, "is not a text file"],
-    [["--secret-file", file(Buffer.from(`${SECRET}é`, "latin1"))], {}, "save the cluster's secret as UTF-8"],
+    [["--secret-file", file(Buffer.alloc(64, 0x80))], {}, "is not valid UTF-8"],
+    [["--secret-file", file(Buffer.from(SECRET, "utf16le"))], {}, "is not a text file"],
+    [["--secret-file", file(Buffer.from(`${SECRET}é`, "latin1"))], {}, "save it as UTF-8"],
     [["--peer-cert-file", "a.crt"], { QUORATE_SECRET: SECRET }, "secret and --peer-cert-file are both set"],
   ])("is rejected without being shown: %#", async (words, variables, message) => {
     const { code, text } = await quorate(["serve", ...words], { ...BASE, ...variables });

@@ -118,10 +118,10 @@ describe("an option's own name as a flag", () => {
     });
   });
 
-  test("both variables are a warning, because earlier releases ignored one of them", async () => {
-    expect(await serve("", { QUORATE_DIRECTORY: "other" })).toMatchObject({
-      settings: { directory: "data" },
-      text: expect.stringContaining("QUORATE_DIRECTORY is ignored, because QUORATE_DATA sets the same option"),
+  test("both variables are an error, unless they agree", async () => {
+    expect(await serve("", { QUORATE_DIRECTORY: "other" })).toEqual({
+      text: "quorate: QUORATE_DATA and QUORATE_DIRECTORY are both set: remove one of them\n",
     });
+    expect(await serve("", { QUORATE_DIRECTORY: "data" })).toMatchObject({ settings: { directory: "data" }, text: "" });
   });
 });

@@ -18,10 +18,25 @@ const authority = folder.authority("ca");
 const { certFile, keyFile } = authority.issue("server");
 const [ca = "", cert = "", key = ""] = [authority.certFile, certFile, keyFile].map((path) => readFileSync(path, "utf8"));
 
+const sequence = (...fields: Buffer[]) => encode(Tag.sequence, ...fields);
+const revoked = sequence(sequence(encode(Tag.integer, Buffer.of(7))));
+const der = sequence(sequence(encode(Tag.utcTime, Buffer.from("200101000000Z")), revoked));
+const crl = `-----BEGIN X509 CRL-----\n${der.toString("base64")}\n-----END X509 CRL-----\n`;
+
+test.each([
+  ["truncated", crl.slice(0, 40)],
+  ["commented out", `#${crl}`],
+  ["damaged", crl.replace("\nM", "\n-M")],
+  ["mislabeled", crl.replaceAll("X509 CRL", "CRL")],
+])("a second revocation list that is %s is not skipped", (_, second) => {
+  const path = join(folder.path, "two.crl");
+  writeFileSync(path, crl + second);
+  expect(() => new RevocationList(path)).toThrow(/^the file (has an invalid PEM block at line 4|must contain X509 CRL)/);
+});
+
 describe.each<[string, (text: string) => string | Buffer]>([
-  ["UTF-16", (text) => Buffer.from(`\uFEFF${text}`, "utf16le")],
+  ["a byte order mark and CRLF", (text) => `\uFEFF${text.replaceAll("\n", "\r\n")}`],
   ["indentation", (text) => text.replaceAll(/^/gm, "  ")],
-  ["escaped line breaks", (text) => text.replaceAll("\n", "\\n")],
 ])("with %s", (_, convert) => {
   function save(name: string, text: string): string {
     const path = join(folder.path, name);
@@ -37,10 +52,7 @@ describe.each<[string, (text: string) => string | Buffer]>([
   });
 
   test("a revocation list is read", () => {
-    const sequence = (...fields: Buffer[]) => encode(Tag.sequence, ...fields);
-    const revoked = sequence(sequence(encode(Tag.integer, Buffer.of(7))));
-    const der = sequence(sequence(encode(Tag.utcTime, Buffer.from("200101000000Z")), revoked));
-    const list = new RevocationList(save("crl", `-----BEGIN X509 CRL-----\n${der.toString("base64")}\n-----END X509 CRL-----\n`));
+    const list = new RevocationList(save("crl", ca + crl));
     expect(list.objectionTo(["07"])).toBe("its certificate is revoked");
   });
 

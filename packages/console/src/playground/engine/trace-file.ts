@@ -40,11 +40,12 @@ export async function readTrace(file: Blob): Promise<Trace> {
   return { ...trace, violation: trace.violation?.slice(0, MAX_VIOLATION_CHARACTERS) ?? null };
 }
 
-/** Removes a byte order mark. Windows PowerShell writes UTF-16 when output is redirected. */
 function decode(bytes: Uint8Array): string {
-  const encoding =
-    bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : bytes[0] === 0xfe && bytes[1] === 0xff ? "utf-16be" : "utf-8";
-  return new TextDecoder(encoding).decode(bytes);
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    throw new InputError(`It is not UTF-8 text. ${REMEDY}`);
+  }
 }
 
 function jsonIn(text: string): Record<string, unknown> | null {

@@ -25,15 +25,10 @@ export function addLoginOptions(command: Command, isNeeded = (): boolean => true
     .option("--password-file <file>", "a file with the password of --user; or set QUORATE_PASSWORD (default: prompt for it)");
 }
 
-export function attachLogin(
-  program: Command,
-  environment: Environment,
-  ask: AskPassword | undefined,
-  warn: (message: string) => void,
-): void {
+export function attachLogin(program: Command, environment: Environment, ask: AskPassword | undefined): void {
   program.hook("preAction", async (_program, command) => {
     if (needsServer.get(command)?.() !== true) return;
-    const auth = await credentialsOf(command.opts<LoginArgs>(), environment, ask, warn);
+    const auth = await credentialsOf(command.opts<LoginArgs>(), environment, ask);
     if (auth !== undefined) command.setOptionValue("auth", auth);
   });
 }
@@ -42,7 +37,6 @@ async function credentialsOf(
   args: LoginArgs,
   environment: Environment,
   ask: AskPassword | undefined,
-  warn: (message: string) => void,
 ): Promise<ConnectAuthOptions | undefined> {
   const origin = args.user === undefined ? "QUORATE_USER" : "--user";
   const given = args.user ?? variable(environment, "QUORATE_USER");
@@ -59,12 +53,7 @@ async function credentialsOf(
     return { user, password: await passwordSource("--password-file", args.passwordFile) };
   }
   const secret = password ?? (await passwordFromEnvironment(environment));
-  if (secret === undefined && ask === undefined && origin === "QUORATE_USER") {
-    // Earlier releases ignored this variable, and scripts use it for the account that runs the service.
-    warn("QUORATE_USER is ignored, because there is no password: to log in, use --password-file, or set QUORATE_PASSWORD");
-    return undefined;
-  }
-  return { user, password: secret ?? (await prompted(user, ask)) };
+  return { user, password: secret ?? (await prompted(user, origin, ask)) };
 }
 
 /** Splits NAME[:PASSWORD] at the first colon, as etcdctl does. */
@@ -86,10 +75,10 @@ async function passwordFromEnvironment(environment: Environment): Promise<Secret
   return await passwordSource("QUORATE_PASSWORD_FILE", file);
 }
 
-async function prompted(user: string, ask: AskPassword | undefined): Promise<string> {
+async function prompted(user: string, origin: string, ask: AskPassword | undefined): Promise<string> {
   if (ask === undefined)
     throw usage(
-      `the password of ${shown(user)} is missing, and there is no terminal to ask for it: use --password-file, or set QUORATE_PASSWORD`,
+      `the password of ${shown(user)} is missing, and there is no terminal to ask for it: use --password-file, set QUORATE_PASSWORD, or remove ${origin}`,
     );
   const password = await ask(`Password of ${user}: `);
   if (password === "") throw usage("no password was entered");
@@ -113,7 +102,7 @@ export function passwordIn(text: string, subject: string): string {
   const password = text.replace(/[\r\n]+$/, "");
   const refuse = (problem: string): Error => usage(`${subject} ${problem}`);
   if (password === "") throw refuse("is empty: write the password into it");
-  if (/[\0\uFFFD]/.test(password)) throw refuse("is not a text file: save it as UTF-8");
+  if (password.includes("\0")) throw refuse("is not a text file: save it as UTF-8");
   if (password.includes("\n")) throw refuse("has several lines: it must contain only the password");
   return password;
 }

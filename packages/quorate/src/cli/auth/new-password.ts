@@ -1,6 +1,6 @@
 /** Obtains the password that `quorate user add` or `user passwd` sets. */
-import { textOf } from "@quorate/raft/internal";
 import { usage } from "../failure.js";
+import { decodeText } from "../sources/text-file.js";
 import { type AskPassword, passwordIn, readPasswordFile } from "./login-options.js";
 import type { NewPassword } from "./settings.js";
 
@@ -25,7 +25,10 @@ export async function readNewPassword(user: string, source: NewPassword, host: P
 async function read(user: string, source: NewPassword, { askPassword, standardInput }: PasswordHost): Promise<string> {
   if (source.from === "argument") return source.text;
   if (source.from === "file") return await readPasswordFile("--new-password-file", source.path);
-  if (source.from === "standardInput") return passwordIn(textOf(await readSome(standardInput)), "standard input");
+  if (source.from === "standardInput") {
+    const text = decodeText(await readSome(standardInput), (problem) => usage(`standard input ${problem}`));
+    return passwordIn(text, "standard input");
+  }
   if (askPassword === undefined)
     throw usage(
       "there is no terminal to ask for the new password: use --new-password-file, or pass it on standard input with --interactive=false",

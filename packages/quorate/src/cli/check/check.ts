@@ -9,7 +9,6 @@ import {
   describeOperation,
   explain,
   explainHtml,
-  guessFormat,
   HistoryError,
   type LegalPrefix,
   type Operation,
@@ -42,9 +41,14 @@ export async function checkCommand(settings: CheckSettings, terminal: CheckTermi
 
 async function check(settings: CheckSettings, terminal: CheckTerminal): Promise<ExitCode> {
   const { history, html, json } = settings;
-  const operations = await readHistory(history, terminal.standardInput, (text) => read(text, settings));
+  const operations = read(await readHistory(history, terminal.standardInput), settings);
   const begin = terminal.nowMs();
   const result = judge(operations, settings, () => terminal.nowMs() - begin > settings.maxSeconds * 1000);
+  // An empty history is trivially linearizable, so a broken recording or an unrelated file would pass.
+  if (result.groups.length === 0)
+    throw usage(
+      `${nameOf(history)} has no operation that can have taken effect: check that it was recorded, with events such as 0 :invoke :read nil`,
+    );
   const seconds = (terminal.nowMs() - begin) / 1000;
   if (json) terminal.print(printableJson(asData(result, seconds)));
   else terminal.print(`${explain(result)}\n${adviceOf(result, settings)}checked in ${seconds.toFixed(2)} s`);
@@ -61,11 +65,7 @@ function read(text: string, { history, reading }: CheckSettings): readonly Opera
       `${nameOf(history)}: line ${line}: every invocation was ignored, because its process is not a number: identify clients by unquoted numbers, such as 0`,
     );
   };
-  const operations = inWords(history, () => parseHistory(text, { ...reading, onAllSkipped }));
-  // The log parser skips lines without an event, so an unrelated file would otherwise pass as an empty, linearizable history.
-  if (operations.length === 0 && text.trim() !== "" && guessFormat(text) === null)
-    throw usage(`${nameOf(history)} contains no events: expected lines such as 0 :invoke :read nil`);
-  return operations;
+  return inWords(history, () => parseHistory(text, { ...reading, onAllSkipped }));
 }
 
 function judge(operations: readonly Operation[], settings: CheckSettings, expired: () => boolean): CheckResult<unknown> {
@@ -84,7 +84,6 @@ function inWords<Result>(history: string, run: () => Result): Result {
 }
 
 function adviceOf(result: CheckResult<unknown>, { maxSeconds, maxMemoryMb }: CheckSettings): string {
-  if (result.groups.length === 0) return "no operation in it can have happened: make sure that the history was recorded\n";
   if (result.verdict !== "unknown") return "";
   const option = result.reason === "memory" ? `--max-memory-mb ${maxMemoryMb}` : `--max-seconds ${maxSeconds}`;
   return `that is neither good nor bad: give more than ${option}, or record more keys with fewer operations each\n`;

@@ -1,7 +1,7 @@
 /** Reads a history from a file or standard input, and writes the HTML page. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { isDeepStrictEqual } from "node:util";
 import { CommandFailure, usage } from "../failure.js";
+import { decodeText } from "../sources/text-file.js";
 
 /** The stream to read if the history's path is `-`. */
 export type StandardInput = AsyncIterable<Uint8Array>;
@@ -9,38 +9,11 @@ export type StandardInput = AsyncIterable<Uint8Array>;
 /** Node.js can't hold a longer text in one string. */
 const MAX_BYTES = 500 * 2 ** 20;
 
-/** Reads and parses a history. Bytes in another encoding are an error, unless the parser ignores them, as it does in comments. */
-export async function readHistory<Operation>(
-  history: string,
-  standardInput: StandardInput,
-  parse: (text: string) => readonly Operation[],
-): Promise<readonly Operation[]> {
+export async function readHistory(history: string, standardInput: StandardInput): Promise<string> {
   const name = nameOf(history);
   const bytes = history === "-" ? await readAll(standardInput) : readFile(history);
   if (bytes.length > MAX_BYTES) throw tooLong(name);
-  const decode = (fatal: boolean): string => new TextDecoder(encodingOf(bytes), { fatal }).decode(bytes);
-  const exact = attempt(() => decode(true));
-  if (exact !== null) return parse(exact);
-  // The invalid bytes were ignored if it makes no difference which character replaces them.
-  const text = decode(false);
-  const [one, other] = [text, text.replaceAll("\uFFFD", "\uFFFC")].map((each) => attempt(() => parse(each)));
-  if (one?.length && isDeepStrictEqual(one, other)) return one;
-  throw usage(`${name} is not valid UTF-8, or UTF-16 with a byte order mark: see docs/guides/checker.md for the history formats`);
-}
-
-function attempt<Result>(run: () => Result): Result | null {
-  try {
-    return run();
-  } catch {
-    return null;
-  }
-}
-
-/** Recognised by the byte order mark, which Windows writes for UTF-16. */
-function encodingOf(bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  if (first === 0xff && second === 0xfe) return "utf-16le";
-  return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
+  return decodeText(bytes, (problem) => usage(`${name} ${problem}`));
 }
 
 export function nameOf(history: string): string {

@@ -1,8 +1,7 @@
 /** Reads etcd's YAML or JSON config file. Its keys are the flags' names, apart from a few nested sections. */
-import { LineCounter, parseDocument } from "yaml";
+import { isMap, LineCounter, parseAllDocuments } from "yaml";
 import { shown } from "../parsing/values.js";
-import { checkGarbled } from "../sources/garbled.js";
-import { decodeTextFile } from "../sources/text-file.js";
+import { readTextFile } from "../sources/text-file.js";
 import { type Flag, flagNamed, suggestion } from "./flags.js";
 import { GivenFlags, misconfigured } from "./given.js";
 
@@ -53,18 +52,16 @@ const SECTIONS: ReadonlyMap<string, ReadonlyMap<string, string | null>> = new Ma
 ]);
 
 export async function readConfigFile(path: string): Promise<GivenFlags> {
-  const file = await decodeTextFile("--config-file", path);
-  const garbled: string[] = [];
+  const text = await readTextFile("--config-file", path);
   const given = new GivenFlags();
   given.isFromFile = true;
   const set = (flag: Flag, value: unknown, key: string): void => {
     const origin = `${key} in ${path}`;
     const items: readonly unknown[] = Array.isArray(value) ? value : [value];
     if (!items.every((item) => typeof item === "string")) throw misconfigured(`${origin} must be a value or a list of values`);
-    if (items.some(file.isGarbled)) garbled.push(origin);
     given.set(flag, inFlagSyntax(flag, items.join(",")), origin);
   };
-  for (const [key, value] of entriesOf(parse(file.text, path), path)) {
+  for (const [key, value] of entriesOf(parse(text, path, given.warnings), path)) {
     const section = SECTIONS.get(key);
     const flag = flagNamed(key);
     if (flag !== undefined) set(flag, value, key);
@@ -85,16 +82,18 @@ export async function readConfigFile(path: string): Promise<GivenFlags> {
       }
     }
   }
-  given.warnings.push(...checkGarbled(garbled, given.directory, misconfigured));
   if (given.entries.length === 0) given.warnings.push(`${path} sets no options, so etcd's defaults apply`);
   return given;
 }
 
-function parse(text: string, path: string): unknown {
+/** etcd reads only the first YAML document. */
+function parse(text: string, path: string, warnings: string[]): unknown {
   const lineCounter = new LineCounter();
   // The failsafe schema keeps every value a string, so that a token such as 007 is not turned into a number.
   const options = { schema: "failsafe", uniqueKeys: false, merge: true, lineCounter } as const;
-  const document = parseDocument(text, options);
+  const [document, ...others] = parseAllDocuments(text, options);
+  if (document === undefined) return null;
+  if (others.some(({ contents }) => isMap(contents))) warnings.push(`${path} has options after a "---", which are ignored`);
   const [error] = document.errors;
   if (error !== undefined)
     throw misconfigured(
@@ -116,17 +115,22 @@ function isUnset(value: unknown): boolean {
   return value === null || value === undefined || (typeof value === "string" && /^(|~|null|Null|NULL)$/.test(value));
 }
 
-/** The entries that have a value. */
+/** The entries that have a value. Like etcd, this ignores the case of keys, and lets the lowercase spelling come last and win. */
 function entriesOf(value: unknown, location: string): (readonly [string, unknown])[] {
   if (isUnset(value)) return [];
   if (!isMapping(value)) throw misconfigured(`${location} is not a mapping: write one option per line, such as "name: a"`);
-  return [...value].filter(([, each]) => !isUnset(each)).map(([key, each]) => [String(key), each]);
+  return [...value]
+    .flatMap(([key, each]) => (isUnset(each) ? [] : [{ key: String(key), each }]))
+    .sort((one, other) => Number(/[A-Z]/.test(other.key)) - Number(/[A-Z]/.test(one.key)))
+    .map(({ key, each }) => [key.toLowerCase(), each]);
 }
 
 /** etcd reads YAML 1.1, which has more spellings of booleans, and takes durations in nanoseconds. */
 function inFlagSyntax({ type }: Flag, text: string): string {
-  if (type === "duration" && /^\d+$/.test(text)) return `${text}ns`;
+  if (type === "string") return text;
   if (type === "boolean") return text.replace(/^(yes|y|on)$/i, "true").replace(/^(no|n|off)$/i, "false");
-  // Template engines print large numbers like this.
-  return type === "integer" && /^[\d.]+e\+?\d+$/i.test(text) ? String(Number(text)) : text;
+  // Template engines print whole numbers as 1500.0 or 2e+09.
+  const float = /^[+-]?[\d_]*[.e]/i.test(text) ? Number(text.replaceAll("_", "")) : Number.NaN;
+  const number = Number.isInteger(float) ? String(BigInt(float)) : text;
+  return type === "duration" && /^\d+$/.test(number) ? `${number}ns` : number;
 }

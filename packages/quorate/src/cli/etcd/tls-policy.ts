@@ -72,8 +72,9 @@ function revocationList(given: GivenFlags, flag: string): RevocationList | null 
   const path = given.text(flag);
   try {
     return path === undefined ? null : new RevocationList(path);
-  } catch {
-    throw given.invalid(flag, "it must be a readable file with a certificate revocation list, in DER or PEM format");
+  } catch (error) {
+    const remedy = "it must be a readable file with a certificate revocation list, in DER or PEM format";
+    throw given.invalid(flag, `${remedy} (${(error as Error).message})`);
   }
 }
 

@@ -10,7 +10,7 @@ const OF_OTHER_COMMANDS = /^QUORATE_(ENDPOINTS|USER|PASSWORD|PASSWORD_FILE|TOKEN
 const SERVICE_LINK = /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT_\d+_(TCP|UDP|SCTP)(_.+)?)$/;
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
 
-/** An unknown variable is only a warning, because the environment is shared with other programs. */
+/** An unknown variable is only a warning, because scripts and other releases share the environment and its prefix. */
 export function fromEnvironment(
   settings: ReadonlyMap<string, Setting>,
   environment: Environment,

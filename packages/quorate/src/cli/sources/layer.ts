@@ -12,8 +12,6 @@ export interface Given extends Setting {
   readonly text: string;
   /** Where the value is written, such as "QUORATE_NAME" or "name in quorate.yaml, line 3". */
   readonly origin: string;
-  /** Whether the text has lost characters, because its file is not UTF-8. */
-  readonly isGarbled?: boolean;
 }
 
 /** Returns a command's options by their long names, without dashes. An option `--no-x` is also available as `x`. */

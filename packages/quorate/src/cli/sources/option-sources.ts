@@ -2,13 +2,13 @@
  * Fills in the options that the command line omits, from environment variables and then from a config file. It works from
  * Commander's list of options, so a new option of `serve` needs no code here.
  */
+import { isDeepStrictEqual } from "node:util";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { lacksTarget } from "../calls/connection.js";
 import { describeFailure, usage } from "../failure.js";
 import { attributeOf, FLAGS, flagOf } from "../parsing/flags.js";
 import { shown } from "../parsing/values.js";
 import { type Environment, fromEnvironment } from "./environment.js";
-import { checkGarbled } from "./garbled.js";
 import { type Given, settingsOf, variableOf } from "./layer.js";
 
 const ALIASES = FLAGS.flatMap(({ name, alias }) => (alias === null ? [] : [[name, alias] as const]));
@@ -92,7 +92,7 @@ export class OptionSources {
       if (names.every((name) => isSet(serve, attributeOf(name))))
         throw usage(`--${names[0]} and --${names[1]} are two names for one option: remove one of them`);
     const settings = settingsOf(serve);
-    this.#apply(serve, this.#withoutRepeats(fromEnvironment(settings, this.#environment, this.#warn)));
+    this.#apply(serve, fromEnvironment(settings, this.#environment, this.#warn));
     const { config } = serve.opts<{ readonly config?: string }>();
     if (config !== undefined) {
       const { fromConfigFile } = await import("./config-file.js");
@@ -104,9 +104,7 @@ export class OptionSources {
       serve.setOptionValueWithSource(attributeOf(name), serve.getOptionValue(attributeOf(alias)), "config");
       this.#spellings.set(`--${name}`, `--${alias}`);
     }
-    const { data, secretFile } = serve.opts<{ readonly data?: string; readonly secretFile?: string }>();
-    const garbled = this.#applied.filter(({ isGarbled }) => isGarbled === true).map(({ origin }) => origin);
-    for (const warning of checkGarbled(garbled, data, usage)) this.#warn(warning);
+    const { secretFile } = serve.opts<{ readonly secretFile?: string }>();
     if (secretFile !== undefined) {
       const { readSecretFile } = await import("./text-file.js");
       serve.setOptionValue("secret", await readSecretFile(secretFile));
@@ -114,24 +112,15 @@ export class OptionSources {
     if (!isSet(serve, "secret") && secretFile === undefined) this.#spellings.set("secret", variableOf("secret"));
   }
 
-  /** Earlier releases ignored the variable of an alias, so setting both variables is only a warning. */
-  #withoutRepeats(layer: readonly Given[]): readonly Given[] {
-    return layer.filter(({ option, origin }) => {
-      const [name] = ALIASES.find(([, alias]) => alias === option.name()) ?? [];
-      const first = layer.find((other) => other.option.name() === name);
-      if (first !== undefined)
-        this.#warn(`${origin} is ignored, because ${first.origin} sets the same option: remove one of them`);
-      return first === undefined;
-    });
-  }
-
-  /** Applies one source. Options that an earlier source has set keep their values. */
+  /** Applies one source. Options that an earlier source has set keep their values. Two names for one option must agree. */
   #apply(command: Command, layer: readonly Given[]): void {
     const open = layer.filter(({ option }) => !rivalsOf(option).some((name) => isSet(command, name)));
     for (const given of open) {
-      const rival = open.find((other) => other !== given && rivalsOf(given.option).includes(other.option.attributeName()));
+      const value = parsed(given);
+      const rivals = open.filter(({ option }) => rivalsOf(given.option).includes(option.attributeName()));
+      const rival = rivals.find((other) => !isDeepStrictEqual(parsed(other), value));
       if (rival !== undefined) throw usage(`${given.origin} and ${rival.origin} are both set: remove one of them`);
-      command.setOptionValueWithSource(given.option.attributeName(), parsed(given), "config");
+      command.setOptionValueWithSource(given.option.attributeName(), value, "config");
       this.#applied.push(given);
     }
   }

@@ -31,11 +31,19 @@ export class RevocationList {
     const version = `${ino} ${size} ${ctimeNs}`;
     if (version === this.#version) return;
     const bytes = readFileSync(this.#path);
-    const blocks = [...normalizedPem(bytes).matchAll(/-----BEGIN X509 CRL-----([^-]*)-----END X509 CRL-----/g)];
-    const lists = blocks.length === 0 ? [bytes] : blocks.map(([, body = ""]) => Buffer.from(body, "base64"));
+    // DER starts with a sequence, which as text is the digit 0.
+    const lists = bytes[0] === Tag.sequence && !bytes.includes("-----BEGIN ") ? [bytes] : listsIn(normalizedPem(bytes));
     this.#serials = new Set(lists.flatMap(serialsIn));
     this.#version = version;
   }
+}
+
+/** The file may include the certificate of the lists' issuer. */
+function listsIn(pem: string): readonly Buffer[] {
+  const blocks = [...pem.matchAll(/-----BEGIN (?!CERTIFICATE-)(.+)-----([^-]*)/g)];
+  if (blocks.length === 0 || blocks.some(([, label]) => label !== "X509 CRL"))
+    throw new Error("the file must contain X509 CRL blocks, and no others except certificates");
+  return blocks.map(([, , body = ""]) => Buffer.from(body, "base64"));
 }
 
 function normalized(hex: string): string {

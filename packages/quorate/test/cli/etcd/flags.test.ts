@@ -239,6 +239,8 @@ peer-transport-security:
   it.each([
     ["plain", YAML],
     ["with a BOM and CRLF", `\uFEFF${YAML.replaceAll("\n", "\r\n")}`],
+    ["with a final ---", `${YAML}---\n`],
+    ["with keys in another case", YAML.replaceAll(/^ *[a-z-]+:/gm, (key) => key.toUpperCase())],
     ["in UTF-16", Buffer.from(`\uFEFF${YAML}`, "utf16le")],
   ])("is read %s", async (_, content) => {
     const { options } = await settingsOf(configFile(content));
@@ -253,6 +255,18 @@ peer-transport-security:
     });
     expect(options.clientListeners).toMatchObject([{ accepts: { tls: true, plaintext: true } }]);
   });
+
+  it.each(["1500.0", "1500.", "1.5e3", "1_500.0", "0x5dc"])("takes the number %s", async (number) => {
+    const { options } = await settingsOf(configFile(`election-timeout: ${number}\nwatch-progress-notify-interval: 5.0e+9`));
+    expect(options).toMatchObject({ electionTimeoutMs: 1500, watchProgressNotifyIntervalMs: 5000 });
+  });
+
+  it.each(["name: a\nName: b", "Name: b\nname: a", "name: a\n---\nname: b"])(
+    "names the member a, as etcd does: %j",
+    async (content) => {
+      expect((await settingsOf(configFile(content))).name).toBe("a");
+    },
+  );
 
   it("replaces the flags and variables, and says so", async () => {
     const { name, given } = await settingsOf(`--name=flag ${configFile('{ "name": "file", "nmae": 1 }')}`, {
@@ -272,6 +286,7 @@ peer-transport-security:
     ["client-transport:\n  cert-file: c", "TLS options belong in client-transport-security"],
     ["client-transport-security:\n  client-auth: true", "client-transport-security.client-auth in"],
     ["client-transport-security:\n  allowed-cn: [a]", "is not supported"],
+    ["election-timeout: 1500.5", "it must be an integer"],
     ["election-timeout: soon", "election-timeout in"],
   ])("rejects %j", async (content, text) => {
     await expect(settingsOf(configFile(content))).rejects.toThrow(text);

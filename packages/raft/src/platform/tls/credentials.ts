@@ -16,7 +16,6 @@ import {
   type TlsMaterial,
   type TlsTexts,
 } from "./files.js";
-import { textOf } from "./pem.js";
 import { expiringSoon, type Fault, faultsOf, type Remark } from "./validity.js";
 
 export interface CredentialsOptions {
@@ -60,7 +59,7 @@ export class TlsCredentials {
       const file = files[option];
       if (file === undefined) return null;
       try {
-        return textOf(readFileSync(file));
+        return readFileSync(file, "utf8");
       } catch (error) {
         throw this.#unreadable(option, error);
       }
@@ -159,10 +158,9 @@ export class TlsCredentials {
     for (const option of FILE_OPTIONS) {
       const file = this.#files[option];
       if (file === undefined) continue;
-      const bytes = await readFile(file).catch((error: unknown) => {
+      texts[option] = await readFile(file, "utf8").catch((error: unknown) => {
         throw this.#unreadable(option, error);
       });
-      texts[option] = textOf(bytes);
     }
     return texts;
   }

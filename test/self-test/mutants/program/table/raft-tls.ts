@@ -9,14 +9,14 @@ export const TLS: readonly Mutant[] = [
     {
       id: "TL01",
       title: "a CA that is commented out is trusted",
-      find: 'if (state === "commented") continue;',
-      replace: "",
+      find: "/(?:^|(?<=",
+      replace: "/(?:|(?<=",
     },
     {
       id: "TL08",
       title: "a block that follows other text is dropped silently",
-      find: 'if (state === "commented") continue;',
-      replace: 'if (state === "commented" || prefix === "x") continue;',
+      find: "if (line === 0) return blocks;",
+      replace: "if (line === 0 || blocks.length > 0) return blocks;",
     },
   ]),
   ...bugsIn(`${FOLDER}/files.ts`, CERTIFICATES, [
