@@ -3,10 +3,10 @@
 import "./basics/dispose-symbols.js";
 import { asNumber } from "@quorate/raft/internal";
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
-import { checkEncoding, checkName } from "./basics/arguments.js";
+import { checkCodec, checkFunction, checkTarget, invalidArgument } from "./basics/arguments.js";
 import { type Method, readCallOptions } from "./basics/call-options.js";
 import { type Codec, isPending } from "./basics/codec.js";
-import { describeValue, invalid, type StoreError } from "./basics/errors.js";
+import { invalid, type StoreError } from "./basics/errors.js";
 import { type Log, PROCESS_LOG } from "./basics/log.js";
 import { Calls, type RequestOptions } from "./calls/calls.js";
 import { named } from "./calls/tracing.js";
@@ -35,6 +35,7 @@ import { type LifetimeOptions, ttlSecondsOf } from "./data/expiring-keys.js";
 import { contains, type Keys, keyBytes, rangeOf } from "./data/keys.js";
 import { currentHeader, deleteRange, put, range, txn } from "./data/kv.js";
 import type { Lease, LeaseOptions } from "./data/lease.js";
+import type { LockKeyOptions } from "./data/lock-keys.js";
 import { type Mirror, MirrorMap, type MirrorOptions } from "./data/mirror.js";
 import { type Transaction, transact } from "./data/transaction.js";
 import { type Change, type WatchOptions, watchChanges } from "./data/watch/changes.js";
@@ -50,7 +51,7 @@ import { type JobAttempt, type JobStatus, type JobsOptions, listJobs, listRuns }
 import type { Channel } from "./transport/channel.js";
 
 /** Options of `store.put`. */
-export interface WriteOptions extends RequestOptions, LifetimeOptions {}
+export interface WriteOptions extends RequestOptions, LifetimeOptions, LockKeyOptions {}
 
 type Work<Held, Result> = (held: Held) => Result | Promise<Result>;
 
@@ -117,6 +118,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   as<Other, OtherInput = Other>(codec: Codec<Other, OtherInput>): Store<Other, OtherInput> {
+    checkCodec("as", codec);
     return new Store(this.#shared, codec);
   }
 
@@ -224,6 +226,14 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async compareAndSwap(key: string, revision: number, value: Input, options?: WriteOptions): Promise<number | null> {
     options = this.#readCall("compareAndSwap", key, options);
+    revision = asNumber(revision);
+    if (!Number.isSafeInteger(revision) || revision < 0)
+      throw invalidArgument(
+        "compareAndSwap",
+        "revision",
+        revision,
+        "pass the revision of the key's entry, or 0 for a missing key",
+      );
     const { header, response } = await this.#write(key, value, options, (calls, write, rest) =>
       txn(calls, { compare: [isAtRevision(write.key, revision)], success: [putOp(write)] }, "write", rest),
     );
@@ -237,7 +247,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     send: (calls: Calls, write: Write, options: RequestOptions | undefined) => Promise<Response>,
   ): Promise<Response> {
     const { calls, expiring } = this.#shared;
-    const { write, validated } = toWrite(calls.log, this.#codec, key, value, options?.lease);
+    const { write, validated } = toWrite(this.#codec, key, value, options);
     if (validated !== null) await validated;
     const ttl = ttlSecondsOf(calls.log, options);
     if (ttl === null) return send(calls, write, options);
@@ -253,9 +263,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * console.log(await store.increment("visits", 10)); // 11
    * ```
    */
-  increment(key: string, by = 1, options: IncrementOptions = {}): Promise<number> {
+  async increment(key: string, by = 1, options: IncrementOptions = {}): Promise<number> {
     options = this.#readCall("increment", key, options);
-    return this.#shared.counters.increment(key, by, options, this.#codec);
+    return await this.#shared.counters.increment(key, by, options, this.#codec);
   }
 
   /**
@@ -273,7 +283,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
 
   /**
    * Deletes the selected keys atomically, and resolves with their number. Lock keys are deleted too, so their holders lose the
-   * locks.
+   * locks. To delete every key, pass `{ prefix: "" }`.
    *
    * ```ts
    * await store.put("drafts/1", "text");
@@ -282,6 +292,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async deleteAll(keys: Keys, options?: RequestOptions): Promise<number> {
     options = this.#readCall("deleteAll", keys, options);
+    if (keys === "") throw invalidArgument("deleteAll", "prefix", keys, 'if you mean to delete every key, pass { prefix: "" }');
     const selected = rangeOf(keys);
     const deletion = deleteRange(this.#shared.calls, selected, options);
     for (const claim of this.#shared.held) if (contains(selected, claim.key)) claim.expectDeletion(deletion);
@@ -298,12 +309,13 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * });
    * ```
    */
-  transact<Result>(
+  async transact<Result>(
     work: (transaction: Transaction<Value, Input>) => Result | Promise<Result>,
     options: RequestOptions = {},
   ): Promise<Result> {
     options = this.#readCall("transact", null, options);
-    return transact(this.#shared, this.#codec, work, options);
+    checkFunction("transact", work);
+    return await transact(this.#shared, this.#codec, work, options);
   }
 
   /**
@@ -351,9 +363,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * console.log(config.get("config/limit")); // 100
    * ```
    */
-  mirror(keys: Keys, options: MirrorOptions = {}): Promise<Mirror<Value>> {
+  async mirror(keys: Keys, options: MirrorOptions = {}): Promise<Mirror<Value>> {
     options = this.#readCall("mirror", keys, options);
-    return MirrorMap.open(this.#shared, this.#codec, keys, options);
+    return await MirrorMap.open(this.#shared, this.#codec, keys, options);
   }
 
   /**
@@ -396,7 +408,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     first?: LockOptions | Work<Lock, Result>,
     second?: LockOptions | Work<Lock, Result>,
   ): Promise<Lock | Result> {
-    const { work, options: given } = inEitherOrder(first, second);
+    const { work, options: given } = inEitherOrder("lock", first, second);
     const options = this.#readCall("lock", name, given);
     return named({ lock: name }, () => this.#holding(acquireLock(this.#shared, name, options), work));
   }
@@ -411,11 +423,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async tryLock(name: string, options: TryLockOptions = {}): Promise<Lock | null> {
-    options = this.#readCall("tryLock", name, options);
     if (typeof options === "function")
-      return Promise.reject(
-        invalid(`tryLock("${name}") takes no function: use the lock that it resolves with, unless that is null`),
-      );
+      throw invalid("tryLock takes no function: use the lock that it resolves with, unless that is null");
+    options = this.#readCall("tryLock", name, options);
     return this.#shared.callers.own(named({ lock: name }, () => tryLock(this.#shared, name, options)));
   }
 
@@ -450,7 +460,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     first?: LockOptions | Work<Lock, Result>,
     second?: LockOptions | Work<Lock, Result>,
   ): Promise<Lock | Result> {
-    const { work, options: given } = inEitherOrder(first, second);
+    const { work, options: given } = inEitherOrder("semaphore", first, second);
     const options = this.#readCall("semaphore", name, given);
     return named({ lock: name }, () => this.#holding(acquirePermit(this.#shared, name, asNumber(permits), options), work));
   }
@@ -467,7 +477,6 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async locks(prefix = "", options: RequestOptions = {}): Promise<LockStatus[]> {
     options = this.#readCall("locks", prefix, options);
-    if (typeof prefix !== "string") throw invalid(`locks was given the prefix ${describeValue(prefix)}: pass a string`);
     return await listLocks(this.#shared.calls, prefix, options);
   }
 
@@ -508,14 +517,14 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async once(name: string, work: (lock: Lock) => unknown, options: OnceOptions = {}): Promise<boolean> {
+    checkFunction("once", work);
     options = this.#readCall("once", name, options);
-    checkTask("once", name, work);
     return await this.#shared.callers.own(named({ once: name }, () => once(this.#shared, name, work, options)));
   }
 
   /**
    * Runs the function at the times of a cron pattern, each time in only one of the processes that schedule this name. Resolves
-   * as soon as the job is scheduled.
+   * as soon as the job is scheduled. Rejects if this store already schedules the name, unless it was opened with `reuse`.
    *
    * Without `retries`, a tick never runs twice, even if clocks differ or its process dies. With `retries`, any process retries
    * a run that throws or crashes. Runs never overlap, so a tick is skipped if the previous run is still in progress. If several
@@ -539,7 +548,8 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     work: (run: JobRun) => unknown,
     options: ScheduleOptions = {},
   ): Promise<ScheduledJob> {
-    checkTask("schedule", name, work);
+    checkTarget("schedule", name);
+    checkFunction("schedule", work);
     options = this.#readCall("schedule", name, options, `job "${name}"`);
     return await this.#shared.callers.own(named({ job: name }, () => schedule(this.#shared, { name, cron, work }, options)));
   }
@@ -566,7 +576,6 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async jobRuns(name: string, options: RequestOptions = {}): Promise<JobAttempt[]> {
     options = this.#readCall("jobRuns", name, options);
-    checkName("jobRuns", name);
     return await named({ job: name }, () => listRuns(this.#shared.calls, name, options));
   }
 
@@ -581,7 +590,6 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async runJob(name: string, options: RunJobOptions = {}): Promise<JobAttempt> {
     options = this.#readCall("runJob", name, options);
-    checkName("runJob", name);
     return await this.#shared.callers.own(named({ job: name }, () => runJob(this.#shared, name, options)));
   }
 
@@ -598,7 +606,6 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async backfillJob(name: string, options: BackfillJobOptions): Promise<JobAttempt[]> {
     options = this.#readCall("backfillJob", name, options);
-    checkName("backfillJob", name);
     return await this.#shared.callers.own(named({ job: name }, () => backfillJob(this.#shared, name, { ...options })));
   }
 
@@ -613,7 +620,6 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async pauseJob(name: string, options: RequestOptions = {}): Promise<boolean> {
     options = this.#readCall("pauseJob", name, options);
-    checkName("pauseJob", name);
     return await named({ job: name }, () => setPaused(this.#shared, name, true, options));
   }
 
@@ -628,7 +634,6 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async resumeJob(name: string, options: RequestOptions = {}): Promise<boolean> {
     options = this.#readCall("resumeJob", name, options);
-    checkName("resumeJob", name);
     return await named({ job: name }, () => setPaused(this.#shared, name, false, options));
   }
 
@@ -642,7 +647,6 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async removeJob(name: string, options: RequestOptions = {}): Promise<boolean> {
     options = this.#readCall("removeJob", name, options);
-    checkName("removeJob", name);
     return await named({ job: name }, () => removeJob(this.#shared, name, options));
   }
 
@@ -690,7 +694,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     first?: LeadOptions | Work<Leadership, Result>,
     second?: LeadOptions | Work<Leadership, Result>,
   ): Promise<Result | undefined> {
-    const { work, options: given } = inEitherOrder(first, second);
+    const { work, options: given } = inEitherOrder("lead", first, second);
     const options = this.#readCall("lead", name, given);
     if (work === undefined) return Promise.reject(invalid(`lead("${name}") needs a function to run while this process leads`));
     return named({ lock: name }, () => lead(this.#shared, name, work, options));
@@ -705,9 +709,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * });
    * ```
    */
-  leader(name: string, options: RequestOptions = {}): Promise<Leader | undefined> {
+  async leader(name: string, options: RequestOptions = {}): Promise<Leader | undefined> {
     options = this.#readCall("leader", name, options);
-    return readLeader(this.#shared.calls, name, options);
+    return await readLeader(this.#shared.calls, name, options);
   }
 
   /**
@@ -735,7 +739,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
 
   /** Checks the key, name or prefix that a call is about, if any, and returns its options with valid values. */
   #readCall<Options>(method: Method, target: Keys | null, options: Options, label?: string): Options {
-    checkEncoding(this.#shared.calls.log, method, target);
+    checkTarget(method, target);
     return readCallOptions(this.#shared.calls.log, method, options, label);
   }
 
@@ -762,19 +766,18 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   }
 }
 
-function checkTask(method: string, name: unknown, work: unknown): void {
-  checkName(method, name);
-  if (typeof work !== "function")
-    throw invalid(`${method}("${name}") was given ${describeValue(work)} to run: pass a function, before any options`);
-}
-
 /** The options may follow the function, or precede it as in the Web Locks API. */
 function inEitherOrder<Held, Result>(
+  method: string,
   first: LockOptions | Work<Held, Result> | undefined,
   second: LockOptions | Work<Held, Result> | undefined,
 ): { readonly work: Work<Held, Result> | undefined; readonly options: LockOptions } {
-  if (typeof first === "function") return { work: first, options: typeof second === "function" ? {} : (second ?? {}) };
-  return { work: typeof second === "function" ? second : undefined, options: first ?? {} };
+  const [work, options] = typeof first === "function" ? [first, second] : [second, first];
+  if (work !== undefined) checkFunction(method, work);
+  // After `lock(name, work())`, the work would run without the lock, and nothing would release it.
+  if (typeof options === "function" || isPending(options))
+    throw invalidArgument(method, "options", options, "pass one function, without calling it, and an object of options");
+  return { work: work as Work<Held, Result> | undefined, options: options ?? {} };
 }
 
 async function closeAll({ calls, leases, member }: Shared): Promise<void> {

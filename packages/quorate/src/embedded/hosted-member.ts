@@ -27,7 +27,9 @@ export async function openHosted(given: MemberOptions, { shared, thread }: Place
   if (given.directory === "") throw invalid('directory is "": set it to the data directory of this node, such as "data"');
   if (thread) checkWorkerFile();
   if (given.localSocket === false)
-    log.warn(`localSocket: false is ignored, because ${shared ? "shared" : "thread"}: true needs the socket: remove one of them`);
+    throw invalid(
+      `localSocket is false, but ${shared ? "shared (which reuse implies)" : "thread"} needs the socket: remove one of them`,
+    );
   // The working directory may change before a takeover.
   const directory = resolve(given.directory);
   const options = { ...given, directory };

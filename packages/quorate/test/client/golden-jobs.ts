@@ -1,7 +1,7 @@
 /**
  * Runs the scheduler of one job in several processes, without I/O. Time starts at 00:00:00, and is given in seconds.
  *
- *   start a "* * * * *" retries=1 catchUp   schedules the job in a process; `start a2` does so again on the same store as `a`
+ *   start a "* * * * *" retries=1 catchUp   schedules the job in a process
  *   wait 60                                 lets time pass
  *   suspend 60, set-clock -60               moves only the wall clock
  *   end a failed                            ends the function in that process, with this result
@@ -141,10 +141,6 @@ export class GoldenJobs {
   }
 
   #observe(process: Process): Observation {
-    const all = [...this.#processes.values()];
-    const siblings = all
-      .filter((each) => each !== process && each.name[0] === process.name[0] && each.retiredAt === null)
-      .map((each) => ({ ...each.job.ticks, isNewer: all.indexOf(each) > all.indexOf(process), since: each.state.start }));
     const last = this.#record && { is: this.#fateOf(this.#record, process), record: this.#record };
     return {
       readAt: this.#now.wallMs,
@@ -152,13 +148,13 @@ export class GoldenJobs {
       request: this.#request,
       schedule: this.#schedule,
       pause: this.#pause,
-      siblings,
       retiredAt: process.retiredAt,
     };
   }
 
   #step(process: Process): void {
-    const { state, action, reports } = decide(process.job, process.state, process.stale ?? this.#observe(process), this.#now);
+    const observation = { ...(process.stale ?? this.#observe(process)), retiredAt: process.retiredAt };
+    const { state, action, reports } = decide(process.job, process.state, observation, this.#now);
     process.stale = null;
     process.state = state;
     for (const report of reports)

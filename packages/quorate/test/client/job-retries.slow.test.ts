@@ -209,13 +209,6 @@ describe("retries", () => {
     expect([await history(), (await store.jobs())[0]?.dueAt]).toEqual([["3600#1 failed", "3600#2 succeeded"], null]);
   });
 
-  test("the newest function retries if a store has scheduled the name twice", async () => {
-    for (const version of ["old", "new"])
-      await store.schedule("job", HOURLY, () => calls.push(version) && fail(), { retries: 2 });
-    await until(HOUR + 60);
-    expect(calls).toEqual(["new", "new", "new"]);
-  });
-
   test.each<ScheduleOptions>([{ retries: -1 }, { retries: "three" as never }, { retryDelayMs: 0.5 }, { runTimeoutMs: 0 }])(
     "%j is ignored with a warning",
     async (options) => {

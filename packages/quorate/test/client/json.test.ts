@@ -1,4 +1,5 @@
 /** `json` with a schema or a function, and reading a prefix that contains a bad value. */
+import { runInNewContext } from "node:vm";
 import { type BadValue, type Codec, json, type StandardSchema, type Store } from "quorate";
 import { type MemoryStore, openMemoryStore } from "quorate/testing";
 import { afterEach, beforeEach, describe, expect, expectTypeOf, test } from "vitest";
@@ -128,19 +129,58 @@ test("a schema can bound a counter, and a rejected increment does not affect its
   expect(results).toMatchObject([{ value: 3 }, { reason: { code: "badValue" } }, { value: 5 }]);
 });
 
-test.each([
-  [{ list: [1, Number.NaN] }, "list[1]: NaN"],
-  [{ "a b": { c: Number.POSITIVE_INFINITY } }, '["a b"].c: Infinity'],
-  [[undefined], "[0]: undefined"],
-  [{ at: new Date(Number.NaN) }, "at: Invalid Date"],
-  [{ tags: new Set() }, "tags: Set(0) {}"],
-  [{ id: 1n }, "id: 1n"],
-  [new Map(), "Map(0) {}"],
-  [undefined, "undefined"],
-])("a value that JSON would lose is rejected, although the schema accepts anything: %#", async (value, described) => {
-  await expect(store.as(json(anything)).put("key", value)).rejects.toThrow(
-    `the value for "key" cannot be encoded: ${described} cannot be represented as JSON`,
-  );
+describe.each<[string, Codec<unknown>]>([
+  ["json()", json()],
+  ["a parse function that accepts anything", json((value) => value)],
+  ["a schema that accepts anything", json(anything)],
+])("with %s", (_, codec) => {
+  test.each([
+    [{ list: [1, Number.NaN] }, "list[1]: NaN"],
+    [{ "a b": { c: Number.POSITIVE_INFINITY } }, '["a b"].c: Infinity'],
+    [[undefined], "[0]: undefined"],
+    [Object.assign([], { 1: 0 }), "[0]: undefined"],
+    [{ at: new Date(Number.NaN) }, "at: Invalid Date"],
+    [{ tags: new Set() }, "tags: Set(0) {}"],
+    [{ id: 1n }, "id: 1n"],
+    [{ id: Math.random }, "id: [Function: random]"],
+    [{ kind: Symbol("a") }, "kind: Symbol(a)"],
+    [{ pattern: /a/ }, "pattern: /a/"],
+    [{ error: new Error("no") }, "error: Error: no"],
+    [{ total: Promise.resolve(1) }, "total: Promise"],
+    [{ bytes: Uint8Array.of(1) }, "bytes: Uint8Array"],
+    [{ query: new URLSearchParams("a=1") }, "query: URLSearchParams"],
+    [{ wrapped: { toJSON: () => [new Map()] } }, "wrapped[0]: Map(0) {}"],
+    [runInNewContext("({ foreign: new Map() })"), "foreign: Map(0) {}"],
+    [new Map(), "Map(0) {}"],
+    [undefined, "undefined"],
+  ])("a value that JSON would lose is refused: %#", async (value, described) => {
+    const message = expect.stringContaining(`the value for "key" cannot be encoded: ${described}`);
+    await expect(store.as(codec).put("key", value)).rejects.toMatchObject({ code: "badValue", outcome: "not-executed", message });
+    expect(await store.get("key")).toBeUndefined();
+  });
+
+  class Point {
+    readonly x = 1;
+  }
+  const shared = { a: 1 };
+  test.each([
+    [{ gone: undefined, kept: null, zero: -0 }],
+    [{ at: new Date(0), url: new URL("https://example.com"), buffer: Buffer.of(1) }],
+    [Object.assign(new Map([["a", 1]]), { toJSON: (key: string) => [key] })],
+    [{ hidden: { toJSON: () => undefined }, empty: { toJSON: () => null } }],
+    [[new Point(), Object.create(null), shared, shared]],
+    [runInNewContext("({ foreign: [{}, new Date(0)] })")],
+    [JSON.parse(`${"[".repeat(500)}${"]".repeat(500)}`)],
+  ])("any other value is stored as JSON.stringify writes it: %#", async (value) => {
+    await store.as(codec).put("key", value);
+    expect(await store.get("key")).toBe(JSON.stringify(value));
+  });
+
+  test("a circular value is refused as such", async () => {
+    const value: unknown[] = [];
+    value.push(value, value);
+    await expect(store.as(codec).put("key", value)).rejects.toThrow("circular structure");
+  });
 });
 
 test("a Date is accepted only if the schema can read it back, and an undefined property is omitted", async () => {
@@ -185,14 +225,20 @@ test.each<[string, (value: unknown) => unknown]>([
   ["function", parseNumber],
   ["asynchronous function", async (value) => parseNumber(value)],
   ["function that returns a thenable", (value) => thenable(() => parseNumber(value))],
-])("with a parse %s, an invalid write is stored, with one warning for the prefix", async (_, parse) => {
+])("with a parse %s, an invalid write is refused", async (_, parse) => {
   const numbers = store.as(json(parse));
-  await numbers.put("numbers/1", 1);
-  await numbers.put("numbers/2", "two");
-  await numbers.put("numbers/3", "three");
-  expect([await numbers.get("numbers/1"), await store.get("numbers/2")]).toEqual([1, '"two"']);
-  await expect(numbers.get("numbers/2")).rejects.toThrow("expected a number");
-  expect(logger.lines.map(({ message }) => message)).toEqual([
-    expect.stringContaining('the value for "numbers/2" is written, but reading it will fail: expected a number'),
-  ]);
+  await numbers.put("number", 1);
+  const refusal = { code: "badValue", message: 'the value for "number" is invalid: expected a number' };
+  await expect(numbers.put("number", "two")).rejects.toMatchObject(refusal);
+  await expect(numbers.transact((transaction) => transaction.put("number", "two"))).rejects.toMatchObject(refusal);
+  expect(await numbers.get("number")).toBe(1);
+});
+
+test("a parse function sees what a read would see, also in a codec that wraps it", async () => {
+  const dates = json((value) => new Date(parseNumber(typeof value === "string" ? Date.parse(value) : null)));
+  for (const view of [store.as(dates), store.as({ ...dates })]) {
+    await view.put("at", new Date(5));
+    await expect(view.put("at", 5 as never)).rejects.toThrow("expected a number");
+    expect(await view.get("at")).toEqual(new Date(5));
+  }
 });

@@ -204,7 +204,7 @@ test("options that would be ignored cause one warning each", async () => {
     await store.list("", { stale: true, ttl: undefined } as never);
   }
   expect(warnings).toEqual([
-    'put ignores the unknown option "ttl": it accepts signal, timeoutMs, lease, ttlMs',
+    'put ignores the unknown option "ttl": it accepts signal, timeoutMs, lease, ttlMs, includeLockKeys',
     expect.stringContaining("lease is 7, so the key is not attached to a lease"),
     expect.stringContaining("get ignores its options, which are a number"),
     expect.stringContaining('lock ignores the unknown option "timeout"'),

@@ -97,7 +97,7 @@ async function attempt(second: number, work?: Work, context: LockContext = clust
     const { action, reports: published } = decide(
       job,
       due,
-      { ...keys, readAt: Date.now(), siblings: [], retiredAt: null },
+      { ...keys, readAt: Date.now(), retiredAt: null },
       now(context.calls.clock),
     );
     for (const report of published) reports.publish(report);
@@ -457,36 +457,35 @@ describe("the records of release 0.3.0", () => {
 });
 
 describe("a name that is scheduled twice on one store", () => {
-  const again = (version: number, cron = EVERY_SECOND): Promise<ScheduledJob> =>
-    schedule(cluster.context, { name: "job", cron, work: () => runs.push(version) }, {});
+  const again = (version: number, cron = EVERY_SECOND, replacesByName = false): Promise<ScheduledJob> =>
+    schedule({ ...cluster.context, replacesByName }, { name: "job", cron, work: () => runs.push(version) }, {});
 
-  test("runs the newest function that has not been stopped", async () => {
-    const [first, , third] = [await again(1), await again(2), await again(3)];
+  test.each([EVERY_SECOND, "*/2 * * * * *"])("is refused with the pattern %s, and the first job goes on", async (cron) => {
+    const results = await Promise.allSettled([again(1), again(2, cron)]);
+    const reason = { code: "invalidArgument", message: expect.stringContaining("already scheduled") };
+    expect(results).toMatchObject([{ status: "fulfilled" }, { reason }]);
     await settle(2000);
-    await first.stop();
-    await settle(1000);
-    await third.stop();
-    await settle(1000);
-    expect(runs).toEqual([3, 3, 3, 2]);
-    expect(messages().map((message) => message.includes("only the newest function runs"))).toEqual([true, true]);
+    expect(runs).toEqual([1, 1]);
   });
 
-  test("does not drop a tick that is due at that moment", async () => {
+  test("replaces the job for good if the store is reused", async () => {
+    const [, , third] = [await again(1), await again(2, EVERY_SECOND, true), await again(3, EVERY_SECOND, true)];
+    await settle(2000);
+    void third.stop();
+    await settle(2000);
+    expect([runs, messages()]).toEqual([[3, 3], []]);
+  });
+
+  test("does not drop a tick that is due when the job is replaced", async () => {
     await again(1, "0 * * * *");
     await settle();
     setClock(HOUR + 0.1);
-    await again(2, "0 * * * *");
+    await again(2, "0 * * * *", true);
     await settle();
     expect(runs).toEqual([1]);
   });
 
-  test("runs both functions if the patterns differ", async () => {
-    await Promise.all([again(1, "1 * * * * *"), again(2, "2 * * * * *")]);
-    await settle();
-    expect([runs, messages()]).toEqual([[1, 2], [expect.stringContaining("both patterns run")]]);
-  });
-
-  test("causes no warning if the first job was stopped", async () => {
+  test("is accepted if the first job was stopped", async () => {
     void (await again(1)).stop();
     await again(2);
     await settle(1000);

@@ -34,7 +34,7 @@ test("the scheduler's invariants hold around changes of daylight saving time", (
     let state = initialState(job, wallMs);
     for (const ms of delays) {
       wallMs += ms;
-      const seen = { readAt: 0, last: null, request: null, schedule: null, pause: null, siblings: [], retiredAt: null };
+      const seen = { readAt: 0, last: null, request: null, schedule: null, pause: null, retiredAt: null };
       state = { ...decide(job, state, seen, { wallMs, monotonicMs: 0 }).state, pending: null };
       expect(state.next).toBeGreaterThan(wallMs);
     }

@@ -109,6 +109,29 @@ describe.each(BACKENDS)("%s", (_, openBackend) => {
     }
   });
 
+  test("a transaction reads its own writes, and conflicts with a change to what they have uncovered", async () => {
+    const { store } = backend;
+    for (const key of ["own/a", "own/b", "own/c"]) await store.put(key, "stored");
+    const seen: unknown[] = [];
+    await store.transact(async (transaction) => {
+      transaction.delete("own/a");
+      transaction.put("own/0", "new");
+      const keys = (await transaction.list("own/", { limit: 2 })).map(({ key }) => key);
+      seen.push([await transaction.get("own/a"), await transaction.get("own/0"), ...keys]);
+      if (seen.length === 1) await store.delete("own/b");
+    });
+    expect(seen).toEqual(["own/b", "own/c"].map((second) => [undefined, "new", "own/0", second]));
+  });
+
+  test("only an explicit prefix deletes every key", async () => {
+    const { store } = backend;
+    await store.put("kept", "");
+    await expect(store.deleteAll("")).rejects.toThrow('pass { prefix: "" }');
+    expect(await store.get("kept")).toBe("");
+    await store.deleteAll({ prefix: "" });
+    expect(await store.list("")).toEqual([]);
+  });
+
   test("errors report the outcome of the call", async () => {
     const { store } = backend;
     const refused = async (action: Promise<unknown>, error: object): Promise<void> => {

@@ -14,7 +14,6 @@ import {
 } from "../../src/client/transport/channel.js";
 import { decodeWatchRequest, WireWriter, writeHeader } from "../../src/protocol/index.js";
 import { hasOrderedProgress } from "../../src/protocol/watch-client.js";
-import { collectWarnings } from "./warnings.js";
 
 interface Response {
   readonly id?: number;
@@ -273,14 +272,10 @@ test("a revision that went back ends the watch, but a lagging member does not", 
   expect(seen.error).toMatchObject({ code: "compacted", message: expect.stringContaining("went back from 100 to 50") });
 });
 
-test("a watch that starts in the future waits, with a warning", async () => {
-  const warnings = collectWarnings();
+test("a watch that starts after a revision that the cluster has not reached fails, instead of missing changes", async () => {
   const seen = follow({ revision: 200 });
   await server.send({ created: true });
-  await server.send({ revision: 100 });
-  expect(warnings).toEqual([expect.stringContaining("starts after revision 200, but the cluster is only at revision 100")]);
-  expect(await server.reconnect()).toEqual(["create 0 from 201"]);
-  expect(seen.error).toBeNull();
+  expect(seen.error).toMatchObject({ code: "compacted", message: expect.stringContaining("at revision 100, but after is 200") });
 });
 
 test("an error that every stream would get ends the watch", async () => {

@@ -1,5 +1,6 @@
 /** Watches, on every back end. */
 import { setImmediate } from "node:timers/promises";
+import type { WriteOptions } from "quorate";
 import { type Change, json, type Store } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { BACKENDS, type Backend } from "./backends.js";
@@ -122,21 +123,27 @@ describe.each(BACKENDS)("%s", (_, openBackend) => {
     await Promise.all([listing, resumed, everything].map((each) => each.return()));
   });
 
-  test("a key that ends in its own lease ID can be listed and watched, and writing one warns", async () => {
-    const warnings = collectWarnings();
+  test("a key that ends in its own lease ID is written and listed only with includeLockKeys", async () => {
     await using lease = await store.lease();
     const key = `registry/${lease.id.toString(16)}`;
     const watch = store.watch("registry/", { after: await store.revision() });
-    await store.put(key, "here", { lease });
-    // Once per process.
-    if (openBackend === BACKENDS[0]?.[1]) expect(warnings).toEqual([expect.stringContaining("pass includeLockKeys: true")]);
+    const writes = [
+      (options: WriteOptions) => store.compareAndSwap(key, 0, "here", options),
+      (options: WriteOptions) => store.put(key, "here", options),
+      (options: WriteOptions) => store.transact((each) => each.put(key, "here", options)),
+    ];
+    const refusal = { code: "invalidArgument", outcome: "not-executed", message: expect.stringContaining("includeLockKeys") };
+    for (const write of writes) await expect(write({ lease })).rejects.toMatchObject(refusal);
+    expect(await store.get(key)).toBeUndefined();
+    for (const write of writes) await write({ lease, includeLockKeys: true });
+    expect((await store.entry(key))?.version).toBe(writes.length);
     expect(await store.list("registry/")).toEqual([]);
     expect(await store.list("registry/", { includeLockKeys: true })).toMatchObject([{ key }]);
     expect(await store.list(key)).toMatchObject([{ key }]);
     expect(await store.transact((each) => each.list("registry/", { includeLockKeys: true }))).toMatchObject([{ key }]);
     // The watch follows `list` as the key becomes visible, hidden and visible again.
     await store.put(key, "1");
-    await store.put(key, "2", { lease });
+    await store.put(key, "2", { lease, includeLockKeys: true });
     await store.put(key, "3");
     await store.delete(key);
     expect(await take(watch, 4)).toEqual([`${key}=1`, `-${key}`, `${key}=3`, `-${key}`]);

@@ -130,6 +130,13 @@ test("a store that cannot create its sockets warns, and works", async () => {
   );
 });
 
+test.each(["shared", "thread", "reuse"])("localSocket: false is refused with %s, which needs the socket", async (option) => {
+  await expect(open(processes.folder(), { localSocket: false, [option]: true })).rejects.toMatchObject({
+    code: "invalidArgument",
+    message: expect.stringContaining(option),
+  });
+});
+
 test("a command that cannot attach says why", async () => {
   const [hidden, served, waiting, empty] = [processes.folder(), processes.folder(), processes.folder(), processes.folder()];
   const [port, peer, other] = await freePorts(3);

@@ -113,7 +113,6 @@ describe("reuse", () => {
       () => "the new function has run twice",
     );
     expect(runs).toEqual(["old started", "old finished", "new", "new"]);
-    expect(warnings.filter((warning) => warning.includes("already scheduled"))).toEqual([]);
   });
 
   test("leading again stops the old function before the new one starts", async () => {

@@ -1,15 +1,64 @@
-/** Checks of the positional arguments of the store's methods. */
+/** Checks of the positional arguments of the store's methods. Each throws a StoreError with code `invalidArgument`. */
+import type { Method } from "./call-options.js";
+import type { Codec } from "./codec.js";
 import { describeValue, invalid } from "./errors.js";
-import type { Log } from "./log.js";
-import { hasLoneSurrogate, warnOfLoneSurrogate } from "./lone-surrogates.js";
+import { hasLoneSurrogate, LONE_SURROGATE } from "./lone-surrogates.js";
 
-/** Warns if the key, name or prefix that a method was given changes when it is encoded. */
-export function checkEncoding(log: Log, method: string, given: string | { readonly prefix: string } | null): void {
-  const text = typeof given === "object" ? given?.prefix : given;
-  if (hasLoneSurrogate(text)) warnOfLoneSurrogate(log, method, `${method} was given ${describeValue(text)}, which`);
+export function invalidArgument(method: string, what: string, given: unknown, remedy: string): Error {
+  return invalid(`${method} was given the ${what} ${describeValue(given)}: ${remedy}`);
 }
 
-export function checkName(method: string, name: unknown): asserts name is string {
-  if (typeof name !== "string" || name === "")
-    throw invalid(`${method} was given the name ${describeValue(name)}: pass a non-empty string`);
+/** A prefix may be empty, unlike a key or a name. */
+export function checkText(method: string, what: "key" | "name" | "prefix", given: unknown): void {
+  if (typeof given !== "string" || (given === "" && what !== "prefix"))
+    throw invalidArgument(method, what, given, what === "prefix" ? "pass a string" : "pass a non-empty string");
+  if (hasLoneSurrogate(given))
+    throw invalidArgument(method, what, given, `it ${LONE_SURROGATE}, which reaches what is already stored under that ${what}`);
+}
+
+export function checkKeys(method: string, keys: unknown): void {
+  if (typeof keys === "string") return checkText(method, keys === "" || keys.endsWith("/") ? "prefix" : "key", keys);
+  // Any other property would be an option in the wrong place, such as `limit`.
+  const isSelector = typeof keys === "object" && keys !== null && "prefix" in keys;
+  if (!isSelector || Object.entries(keys).some(([name, value]) => name !== "prefix" && value !== undefined))
+    throw invalidArgument(method, "keys", keys, 'pass a key, a prefix that ends in "/", or { prefix } with no other property');
+  checkText(method, "prefix", keys.prefix);
+}
+
+/** Checks the first argument of a method of the store, if that is a key, a name or a selection of keys. */
+export function checkTarget(method: Method, target: unknown): void {
+  switch (method) {
+    case "get":
+    case "entry":
+    case "put":
+    case "compareAndSwap":
+    case "increment":
+    case "delete":
+      return checkText(method, "key", target);
+    case "list":
+    case "scan":
+    case "deleteAll":
+    case "watch":
+    case "mirror":
+      return checkKeys(method, target);
+    case "locks":
+      return checkText(method, "prefix", target);
+    case "transact":
+    case "revision":
+    case "lease":
+    case "jobs":
+    case "jobMetrics":
+      return;
+    default:
+      return checkText(method, "name", target);
+  }
+}
+
+export function checkFunction(method: string, work: unknown): void {
+  if (typeof work !== "function") throw invalid(`${method} was given ${describeValue(work)} to run: pass a function`);
+}
+
+export function checkCodec(method: string, codec: Partial<Codec<unknown, never>> | null): void {
+  if (typeof codec?.encode !== "function" || typeof codec.decode !== "function")
+    throw invalidArgument(method, "codec", codec, "pass text, bytes, json(), or an object with the methods encode and decode");
 }

@@ -97,7 +97,7 @@ const kind: OptionRule = {
 const REQUEST = { signal, timeoutMs };
 const READ = { ...REQUEST, stale: truthy };
 const LIST = { ...READ, includeLockKeys: truthy, limit, onBadValue };
-const WRITE = { ...REQUEST, lease, ttlMs: keyTtlMs };
+const WRITE = { ...REQUEST, lease, ttlMs: keyTtlMs, includeLockKeys: truthy };
 const LOCK = { signal, timeoutMs: waitMs, ttlMs: leaseTtlMs, value: holderValue };
 
 /** A new option needs `ignoring`, because an existing program may already pass a key of that name. */
@@ -113,7 +113,7 @@ export const CALL_OPTIONS = {
   deleteAll: REQUEST,
   transact: REQUEST,
   "transaction.list": { includeLockKeys: truthy, limit },
-  "transaction.put": { lease, ttlMs: keyTtlMs },
+  "transaction.put": { lease, ttlMs: keyTtlMs, includeLockKeys: truthy },
   revision: REQUEST,
   watch: { after, signal, includeLockKeys: truthy, onBadValue },
   lease: { ...REQUEST, ttlMs: leaseTtlMs },

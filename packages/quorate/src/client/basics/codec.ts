@@ -1,7 +1,5 @@
 /** The interface of codecs, and those for text and bytes. */
-import { describeValue } from "./errors.js";
-import { type Log, PROCESS_LOG } from "./log.js";
-import { hasLoneSurrogate, warnOfLoneSurrogate } from "./lone-surrogates.js";
+import { hasLoneSurrogate, LONE_SURROGATE } from "./lone-surrogates.js";
 
 /** Converts values to bytes and back. Reads return `Value`, and writes take `Input`, which differs if a schema transforms it. */
 export interface Codec<Value, Input = Value> {
@@ -12,8 +10,6 @@ export interface Codec<Value, Input = Value> {
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-/** The write whose value is being encoded. `text` cannot take it as an argument, because the application's own codecs call `text` too. */
-let writing: { readonly log: Log; readonly key: string } | null = null;
 
 /** Encodes strings as UTF-8. This is the default codec. */
 export const text: Codec<string> = {
@@ -21,10 +17,7 @@ export const text: Codec<string> = {
     // Reject other types, because an object would be stored as "[object Object]".
     if (typeof value !== "string")
       throw new TypeError(`expected a string, but got ${typeof value}; use the json() codec for other values`);
-    if (hasLoneSurrogate(value)) {
-      const subject = writing === null ? "a value" : `the value for ${describeValue(writing.key)}`;
-      warnOfLoneSurrogate(writing?.log ?? PROCESS_LOG, "a value", subject);
-    }
+    if (hasLoneSurrogate(value)) throw new TypeError(`the text ${LONE_SURROGATE}`);
     return encoder.encode(value);
   },
   decode: (value) => decoder.decode(value),
@@ -39,10 +32,8 @@ export const bytes: Codec<Uint8Array> = {
   decode: (value) => Uint8Array.from(value),
 };
 
-/** Validation that the store runs itself, because it may be asynchronous or only cause a warning. */
+/** Validation that the store runs itself, because it may be asynchronous. */
 export interface Validation<Value> {
-  /** If false, a write that fails the check is stored anyway, as earlier releases did. */
-  readonly isEnforced: boolean;
   /** Like `encode`, but without the check. */
   serialize(value: unknown): Uint8Array;
   /** Throws or rejects if the serialized value could not be read back. */
@@ -61,17 +52,6 @@ export function withValidation<Value>(codec: Codec<Value>, validation: Validatio
 
 export function validationOf<Value>(codec: Codec<Value, never>): Validation<Value> | undefined {
   return Object.hasOwn(codec, VALIDATION) ? (Reflect.get(codec, VALIDATION) as Validation<Value>) : undefined;
-}
-
-/** Encodes the value of a write, but does not validate it. Warnings go to `log`. */
-export function encodeFor<Input>(log: Log, key: string, codec: Codec<unknown, Input>, value: Input): Uint8Array {
-  const outer = writing;
-  writing = { log, key };
-  try {
-    return validationOf(codec)?.serialize(value) ?? codec.encode(value);
-  } finally {
-    writing = outer;
-  }
 }
 
 /**

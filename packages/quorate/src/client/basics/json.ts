@@ -3,6 +3,7 @@
  * schema's output instead would apply its transforms twice, and validating the value itself would miss what JSON changes.
  */
 import { types } from "node:util";
+import { invalidArgument } from "./arguments.js";
 import { type Codec, isPending, text, type Validation, withValidation } from "./codec.js";
 import { describeValue } from "./errors.js";
 import { describeIssues, isStandardSchema, type StandardSchema } from "./standard-schema.js";
@@ -17,8 +18,8 @@ import { describeIssues, isStandardSchema, type StandardSchema } from "./standar
  */
 export function json<Input, Output>(schema: StandardSchema<Input, Output>): Codec<Output, Input>;
 /**
- * Without a schema, the type of values is not checked. A `parse` function validates reads by throwing. A write that it rejects
- * is still stored, with a warning.
+ * Without a schema, the type of values is not checked. A `parse` function validates reads and writes by throwing. With or without
+ * either, a write fails with code `badValue` if JSON would lose part of the value, such as a Map or NaN.
  *
  * ```ts
  * const flags = store.as(json<{ readonly isOn: boolean }>());
@@ -28,23 +29,26 @@ export function json<Value>(parse?: (value: unknown) => Value): Codec<Value>;
 export function json(validator?: StandardSchema | ((value: unknown) => unknown)): Codec<unknown> {
   if (validator === undefined) return { encode: serialize, decode: deserialize };
   if (isStandardSchema(validator)) return schemaCodec(validator);
+  if (typeof validator !== "function")
+    throw invalidArgument("json", "validator", validator, "pass a Standard Schema or a function");
   const decode = (bytes: Uint8Array): unknown => validator(deserialize(bytes));
-  const decodeBoxed = (bytes: Uint8Array): { readonly value: unknown } => ({ value: decode(bytes) });
-  const check = (bytes: Uint8Array): unknown => {
-    const value = decode(bytes);
-    return isPending(value) ? Promise.resolve(value) : value;
+  const encode = (value: unknown): Uint8Array => {
+    const bytes = serialize(value);
+    const parsed = decode(bytes);
+    // Only the store can await an asynchronous function, and it does not call `encode`.
+    if (isPending(parsed)) Promise.resolve(parsed).catch(() => undefined);
+    return bytes;
   };
-  return withValidation({ encode: serialize, decode }, { isEnforced: false, serialize, check, decode: decodeBoxed });
+  return withValidation({ encode, decode }, { serialize, check: decode, decode: (bytes) => ({ value: decode(bytes) }) });
 }
 
 function serialize(value: unknown): Uint8Array {
-  return serializeWith(undefined, value);
-}
-
-function serializeWith(replacer: Replacer | undefined, value: unknown): Uint8Array {
-  const written = JSON.stringify(value, replacer) as string | undefined;
-  if (written === undefined) throw new TypeError(`${typeof value} cannot be represented as JSON`);
-  return text.encode(written);
+  const loss = findLoss(value, "", 0);
+  if (loss !== null) {
+    const message = `${describeValue(loss.value)} cannot be represented as JSON. Convert it to plain objects, arrays, strings or finite numbers`;
+    throw new TypeError(describeIssues([{ message, path: loss.path }]));
+  }
+  return text.encode(JSON.stringify(value));
 }
 
 function deserialize(bytes: Uint8Array): unknown {
@@ -61,8 +65,7 @@ function schemaCodec(schema: StandardSchema): Codec<unknown> {
     return isPending(outcome) ? Promise.resolve(outcome).then(unwrap) : unwrap(outcome);
   };
   const validation: Validation<unknown> = {
-    isEnforced: true,
-    serialize: (value) => serializeWith(rejectingLosses(), value),
+    serialize,
     check: (bytes, value) => validate(bytes, () => (containsDate(value) ? DATE_NOTE : "")),
     decode: (bytes) => validate(bytes),
   };
@@ -95,26 +98,40 @@ function synchronous<T>(result: T | Promise<T>): T {
   throw new TypeError("the schema is asynchronous: pass the result of json(schema) directly to the store, without wrapping it");
 }
 
-type Replacer = (this: Record<string, unknown>, key: string, value: unknown) => unknown;
-
-/** Rejects what JSON would silently turn into null or {}. A schema that allows those would otherwise hide the loss. */
-function rejectingLosses(): Replacer {
-  const paths = new Map<unknown, readonly string[]>();
-  return function (key, converted) {
-    const pathHere = (): readonly string[] => (paths.has(this) ? [...(paths.get(this) ?? []), key] : []);
-    if (isLost(this[key], converted, Array.isArray(this))) {
-      const message = `${describeValue(this[key])} cannot be represented as JSON`;
-      throw new TypeError(describeIssues([{ message, path: pathHere() }]));
-    }
-    if (typeof converted === "object" && converted !== null) paths.set(converted, pathHere());
-    return converted;
-  };
+interface Loss {
+  readonly value: unknown;
+  readonly path: (string | number)[];
 }
 
-/** `converted` is the result of the value's `toJSON` method, if it has one. */
-function isLost(value: unknown, converted: unknown, isInArray: boolean): boolean {
-  if (typeof converted === "number") return !Number.isFinite(converted);
-  if (converted === undefined) return isInArray;
-  if (converted === null) return types.isDate(value);
-  return typeof converted === "bigint" || types.isMap(converted) || types.isSet(converted);
+/** A value that is nested this deeply is probably circular. */
+const CYCLE_DEPTH = 100;
+
+/**
+ * Finds a part of the value that JSON would omit, or turn into null or {}. An undefined property is no loss, because it is read
+ * back as undefined. A replacer could do the same, but makes `JSON.stringify` several times slower.
+ */
+function findLoss(value: unknown, key: string | number, depth: number): Loss | null {
+  if (typeof value === "string" || typeof value === "boolean" || value === null || Number.isFinite(value)) return null;
+  const toJSON = (value as { readonly toJSON?: unknown } | undefined)?.toJSON;
+  const json: unknown = typeof toJSON === "function" ? toJSON.call(value, String(key)) : value;
+  if (typeof json !== "object" || json === null) {
+    const isOmittedProperty = json === undefined && depth > 0 && typeof key === "string";
+    const isKept =
+      typeof json === "string" || typeof json === "boolean" || Number.isFinite(json) || (json === null && !types.isDate(value));
+    return isKept || isOmittedProperty ? null : { value, path: [] };
+  }
+  // It throws for a cycle, which would otherwise overflow the stack.
+  if (depth === CYCLE_DEPTH) JSON.stringify(json);
+  if (!Array.isArray(json) && hasInternalState(json)) return { value, path: [] };
+  for (const name of Array.isArray(json) ? json.keys() : Object.keys(json)) {
+    const loss = findLoss((json as Record<string, unknown>)[name], name, depth + 1);
+    if (loss !== null) return { value: loss.value, path: [name, ...loss.path] };
+  }
+  return null;
+}
+
+/** The tag identifies a Map, a RegExp, an Error, a Promise and every other built-in class, in any realm. */
+function hasInternalState(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype !== Object.prototype && prototype !== null && Object.prototype.toString.call(value) !== "[object Object]";
 }

@@ -1,9 +1,13 @@
 /// <reference lib="es2024.string" />
 /**
- * UTF-8 cannot encode a lone surrogate, such as the half of an emoji that `slice` leaves, so the store writes U+FFFD instead. Another
- * encoding would make stored data unreachable, and an error would stop programs that work, so the store warns.
+ * UTF-8 cannot encode a lone surrogate, such as the half of an emoji that `slice` leaves. An encoder writes U+FFFD instead, so
+ * distinct strings would collide. `toWellFormed` makes the same replacement, and so reaches whatever was stored that way.
  */
 import type { Log } from "./log.js";
+
+/** Follows the subject of an error message. */
+export const LONE_SURROGATE =
+  "contains a lone surrogate, such as half an emoji, which UTF-8 cannot encode. Truncate text only at code point boundaries, or call toWellFormed()";
 
 export function hasLoneSurrogate(given: unknown): boolean {
   return typeof given === "string" && !given.isWellFormed();

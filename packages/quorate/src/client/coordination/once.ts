@@ -1,5 +1,6 @@
 /** Runs a function to completion once per cluster. once-attempt.ts describes the keys. */
-import { ONCE_PREFIX } from "../../protocol/index.js";
+import { ONCE_ATTEMPT, ONCE_PREFIX } from "../../protocol/index.js";
+import { invalidArgument } from "../basics/arguments.js";
 import { nextTurn } from "../basics/clock.js";
 import { abortedBy, messageOf, StoreError, withNeededPrefix } from "../basics/errors.js";
 import { untilAborted } from "../basics/signals.js";
@@ -41,6 +42,15 @@ interface Call {
 
 /** Resolves with whether this call ran the function. */
 export async function once(context: LockContext, name: string, body: Call["body"], options: OnceOptions): Promise<boolean> {
+  if (name.endsWith(ONCE_ATTEMPT)) {
+    const remedy = `use another name. If it has already run, its record is the key "${ONCE_PREFIX}${name}"`;
+    throw invalidArgument(
+      "once",
+      "name",
+      name,
+      `once("${name.slice(0, -ONCE_ATTEMPT.length)}") would erase its record, so ${remedy}`,
+    );
+  }
   const { calls, callers } = context;
   const caller = callers.current;
   const admission = callers.admission();

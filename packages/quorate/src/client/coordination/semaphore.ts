@@ -12,7 +12,6 @@ import { Queue, type QueuePosition } from "./queue.js";
 const MAX_PERMITS = 10_000;
 
 export async function acquirePermit(context: LockContext, name: string, permits: number, options: LockOptions): Promise<Lock> {
-  keyBytes(name);
   if (!Number.isInteger(permits) || permits < 1 || permits > MAX_PERMITS)
     throw invalid(
       `semaphore "${name}" was given ${describeValue(permits)} permits: pass a whole number from 1 to ${MAX_PERMITS}`,

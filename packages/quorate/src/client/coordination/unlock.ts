@@ -1,6 +1,5 @@
 /** Evicts one holder of a lock, by deleting its key. The holder watches that key (own-key.ts). */
 import { deleteOp, isAtRevision, type LockStatus } from "../../protocol/index.js";
-import { checkName } from "../basics/arguments.js";
 import { describeValue, invalid } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import { keyText } from "../data/keys.js";
@@ -18,7 +17,6 @@ export interface UnlockOptions extends RequestOptions {
  * attached, and a revocation cannot be made conditional.
  */
 export async function unlock(calls: Calls, name: string, token: number, { kind, ...options }: UnlockOptions): Promise<boolean> {
-  checkName("unlock", name);
   if (!Number.isSafeInteger(token) || token < 1)
     throw invalid(`unlock("${name}") was given the token ${describeValue(token)}: pass the holder's token, as locks() lists it`);
   for (;;) {

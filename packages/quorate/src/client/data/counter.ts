@@ -7,7 +7,6 @@ import { capture } from "@quorate/raft/internal";
 import { isAtRevision, type KeyValue, keyValuesOf, putOp, rangeOp, type TxnResponse } from "../../protocol/index.js";
 import { type Codec, text } from "../basics/codec.js";
 import { describeValue, invalid, StoreError } from "../basics/errors.js";
-import type { Log } from "../basics/log.js";
 import { untilAborted } from "../basics/signals.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, MAX_TIMER_MS, pauses, type RequestOptions } from "../calls/calls.js";
 import { validateWrite } from "./entries.js";
@@ -118,7 +117,7 @@ export class Counters {
   async #write(name: string, key: Uint8Array, read: KeyValue | undefined, waiting: Set<Increment>): Promise<boolean> {
     let current = read;
     for (let attempt = 0; attempt < EAGER_ATTEMPTS; attempt += 1) {
-      const totals = await totalsOf(this.#calls.log, name, current, waiting);
+      const totals = await totalsOf(name, current, waiting);
       const batch = [...totals.keys()];
       if (batch.length === 0) return true;
       try {
@@ -175,7 +174,6 @@ export class Counters {
 
 /** The value of the counter after each increment. Rejects the increments that cannot be applied. */
 async function totalsOf(
-  log: Log,
   name: string,
   current: KeyValue | undefined,
   waiting: ReadonlySet<Increment>,
@@ -191,7 +189,7 @@ async function totalsOf(
     } else if (Number.isSafeInteger(total + each.by)) {
       try {
         const next = total + each.by;
-        const validated = each.context.runInAsyncScope(() => validateWrite(log, each.codec, name, keyBytes(String(next)), next));
+        const validated = each.context.runInAsyncScope(() => validateWrite(each.codec, name, keyBytes(String(next)), next));
         if (validated !== null) await validated;
         total = next;
         totals.set(each, total);

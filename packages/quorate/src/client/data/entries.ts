@@ -1,22 +1,22 @@
 /** Stored entries with decoded values. */
+import { types } from "node:util";
 import { isNamedAfterItsLease, type KeyValue } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
-import { type Codec, encodeFor, isPending, validationOf } from "../basics/codec.js";
+import { type Codec, isPending, validationOf } from "../basics/codec.js";
 import { messageOf, StoreError } from "../basics/errors.js";
-import type { Log } from "../basics/log.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
+import type { LifetimeOptions } from "./expiring-keys.js";
 import { contains, type KeyRange, keyAfter, keyBytes, keyText } from "./keys.js";
 import { range } from "./kv.js";
-import type { Lease } from "./lease.js";
-import { type LockKeyOptions, omitsLockKeys, warnIfOmitted } from "./lock-keys.js";
+import { checkVisible, type LockKeyOptions, omitsLockKeys } from "./lock-keys.js";
 
 /** A key with its value and revisions. */
 export interface Entry<Value> {
   readonly key: string;
   readonly value: Value;
-  /** The revision at which the key was last modified. */
+  /** The revision at which the key was last modified. It is 0 for a write of the current transaction. */
   readonly revision: number;
-  /** The revision at which the key was created. */
+  /** The revision at which the key was created, or 0 if the current transaction creates it. */
   readonly createRevision: number;
   /** The number of writes to the key since it was created, starting at 1. */
   readonly version: number;
@@ -71,28 +71,28 @@ export type Write = Pick<KeyValue, "key" | "value" | "lease">;
 
 /** The write must not be sent before `validated` has resolved. It is null unless the codec's schema is asynchronous. */
 export function toWrite<Input>(
-  log: Log,
   codec: Codec<unknown, Input>,
   key: string,
   value: Input,
-  lease: Lease | undefined,
+  options: (LifetimeOptions & LockKeyOptions) | undefined,
 ): { readonly write: Write; readonly validated: Promise<unknown> | null } {
-  const write = { key: keyBytes(key), value: encodeValue(log, codec, key, value), lease: lease?.id ?? 0n };
-  warnIfOmitted(log, write);
-  return { write, validated: validateWrite(log, codec, key, write.value, value) };
+  const write = { key: keyBytes(key), value: encodeValue(codec, key, value), lease: options?.lease?.id ?? 0n };
+  if (options?.includeLockKeys !== true) checkVisible(write);
+  return { write, validated: validateWrite(codec, key, write.value, value) };
 }
 
-function encodeValue<Input>(log: Log, codec: Codec<unknown, Input>, key: string, value: Input): Uint8Array {
+function encodeValue<Input>(codec: Codec<unknown, Input>, key: string, value: Input): Uint8Array {
   try {
-    return encodeFor(log, key, codec, value);
+    const bytes = validationOf(codec)?.serialize(value) ?? codec.encode(value);
+    if (types.isUint8Array(bytes)) return bytes;
+    throw new TypeError(`the codec returned ${typeof bytes}, but must return a Uint8Array`);
   } catch (error) {
     throw new StoreError("badValue", `the value for "${key}" cannot be encoded: ${messageOf(error)}`, { cause: error });
   }
 }
 
-/** Throws, or returns a promise that rejects, if the codec's schema does not accept the bytes. */
+/** Throws, or returns a promise that rejects, if the codec could not read the bytes back. */
 export function validateWrite(
-  log: Log,
   codec: Codec<unknown, never>,
   key: string,
   bytes: Uint8Array,
@@ -100,22 +100,16 @@ export function validateWrite(
 ): Promise<unknown> | null {
   const validation = validationOf(codec);
   if (validation === undefined) return null;
-  const fail = (error: unknown): null => {
-    if (validation.isEnforced)
-      throw new StoreError("badValue", `the value for "${key}" is invalid: ${messageOf(error)}`, { cause: error });
-    // One warning for each key would crowd out all others.
-    const topic = `invalid writes below ${key.split("/", 1)[0]}`;
-    const remedy = "To reject such writes, pass json a schema instead of a function";
-    log.warnOnce(`the value for "${key}" is written, but reading it will fail: ${messageOf(error)}. ${remedy}`, topic);
-    return null;
+  const fail = (error: unknown): never => {
+    throw new StoreError("badValue", `the value for "${key}" is invalid: ${messageOf(error)}`, { cause: error });
   };
   try {
     const result = validation.check(bytes, value);
     if (!isPending(result)) return null;
-    const validated = result.catch(fail);
+    const validated = Promise.resolve(result).catch(fail);
     // A transaction may be abandoned before it awaits this.
     validated.catch(() => undefined);
-    return validation.isEnforced ? validated : null;
+    return validated;
   } catch (error) {
     return fail(error);
   }

@@ -1,13 +1,13 @@
 /** Converts keys between strings and bytes, and key selectors to ranges. */
 import { encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { endOfPrefix, type KeyRange } from "../../protocol/keys.js";
-import { invalid } from "../basics/errors.js";
 
 export { contains, type KeyRange, keyAfter } from "../../protocol/keys.js";
 
 /**
  * Selects keys. A string that ends in "/" selects all keys with that prefix, "" selects all keys, and any other string selects a
- * single key. `{ prefix }` selects all keys that start with an arbitrary prefix.
+ * single key. `{ prefix }` selects all keys that start with an arbitrary prefix. `deleteAll` rejects "", which is usually an unset
+ * variable, so pass `{ prefix: "" }` to delete every key.
  */
 export type Keys = string | { readonly prefix: string };
 
@@ -16,8 +16,6 @@ const NOTHING = new Uint8Array(0);
 const ZERO = new Uint8Array(1);
 
 export function keyBytes(key: string): Uint8Array {
-  if (typeof key !== "string" || key === "")
-    throw invalid(`the key is ${key === "" ? '""' : typeof key}: it must be a non-empty string`);
   // TextEncoder allocates a buffer outside the heap, which costs more than encoding a short key.
   return encodeUtf8Lossy(key);
 }

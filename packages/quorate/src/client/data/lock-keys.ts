@@ -1,6 +1,6 @@
 /**
  * Lock keys, which `list` and `watch` omit by default. In etcd's recipe, a lock key is attached to a lease and ends in `/` and
- * that lease's ID. Nothing else marks it, so a program's own key of this form is omitted too.
+ * that lease's ID. Nothing else marks it, so a program may write a key of this form only if it says that it knows.
  */
 
 import {
@@ -13,8 +13,7 @@ import {
   WITH_LEASE_ONLY,
 } from "../../protocol/index.js";
 import type { WatchEvent } from "../../protocol/watch-client.js";
-import { hasCode, isRefusal } from "../basics/errors.js";
-import type { Log } from "../basics/log.js";
+import { hasCode, invalid, isRefusal } from "../basics/errors.js";
 import type { Calls } from "../calls/calls.js";
 import { HttpError } from "../transport/channel.js";
 import { type KeyRange, keyId, keyText } from "./keys.js";
@@ -26,9 +25,12 @@ import { txn } from "./kv.js";
  */
 const MAX_PROXY_RETRIES = 10;
 
-/** Options of calls that return a range of keys. */
+/** Options of calls that return a range of keys, or write a key. */
 export interface LockKeyOptions {
-  /** Also returns the keys of locks and elections: those that end in `/` and the hexadecimal ID of their own lease. */
+  /**
+   * A lock key ends in `/` and the hexadecimal ID of its own lease. Without this option, reading a range omits such keys, and
+   * writing one fails with code `invalidArgument`.
+   */
   readonly includeLockKeys?: boolean | undefined;
 }
 
@@ -37,12 +39,11 @@ export function omitsLockKeys({ rangeEnd }: KeyRange, { includeLockKeys = false 
   return rangeEnd.length > 0 && !includeLockKeys;
 }
 
-export function warnIfOmitted(log: Log, write: Pick<KeyValue, "key" | "lease">): void {
-  if (!isNamedAfterItsLease(write)) return;
-  log.warnOnce(
-    `the key "${keyText(write.key)}" ends in its own lease ID, like a lock key, so list and watch omit it: pass includeLockKeys: true to them, or name the key differently`,
-    "omitted key",
-  );
+export function checkVisible(write: Pick<KeyValue, "key" | "lease">): void {
+  if (isNamedAfterItsLease(write))
+    throw invalid(
+      `the key "${keyText(write.key)}" ends in its own lease ID, like a lock key, so list, scan, watch and mirror would omit it: name the key differently, or pass includeLockKeys: true to this write and to those reads`,
+    );
 }
 
 /** Removes lock keys from a watch, so that it agrees with `list` at every revision. A deletion does not carry the key's lease. */

@@ -2,26 +2,27 @@
  * Optimistic transactions. The function reads from one revision of the store and buffers its writes. The writes are committed
  * atomically, and only if nothing that the function read has changed. Otherwise the function runs again.
  */
-import { deleteOp, isAtRevision, isOlderThan, type KeyValue, putOp } from "../../protocol/index.js";
-import { checkEncoding } from "../basics/arguments.js";
+import { deleteOp, isAtRevision, isNamedAfterItsLease, isOlderThan, type KeyValue, putOp } from "../../protocol/index.js";
+import { checkKeys, checkText } from "../basics/arguments.js";
 import { readCallOptions } from "../basics/call-options.js";
 import type { Codec } from "../basics/codec.js";
-import { StoreError } from "../basics/errors.js";
+import { invalid, StoreError } from "../basics/errors.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, pauses, type RequestOptions } from "../calls/calls.js";
 import { type Entry, type LimitOptions, readVisiblePages, toEntry, toWrite } from "./entries.js";
 import { type ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./expiring-keys.js";
-import { type KeyRange, type Keys, keyAfter, keyBytes, rangeOf } from "./keys.js";
+import { contains, type KeyRange, type Keys, keyAfter, keyBytes, keyId, rangeOf } from "./keys.js";
 import { range, txn } from "./kv.js";
+import { type LockKeyOptions, omitsLockKeys } from "./lock-keys.js";
 
 /**
- * The argument of the function passed to `store.transact`. All reads see the same revision, and do not see the transaction's own
- * writes.
+ * The argument of the function passed to `store.transact`. A read sees one revision of the store, together with the writes that the
+ * transaction has made before that read. Every method fails with code `invalidArgument` once the function has ended.
  */
 export interface Transaction<Value, Input = Value> {
   get(key: string): Promise<Value | undefined>;
   /** With `limit`, changes to keys after the last returned one do not conflict with the transaction. */
   list(keys: Keys, options?: LimitOptions): Promise<Entry<Value>[]>;
-  put(key: string, value: Input, options?: LifetimeOptions): void;
+  put(key: string, value: Input, options?: LifetimeOptions & LockKeyOptions): void;
   delete(key: string): void;
 }
 
@@ -31,21 +32,38 @@ interface Write {
   readonly value?: Uint8Array;
   readonly lease?: bigint;
   readonly ttlSeconds?: number | null;
+  readonly validated?: Promise<unknown> | null;
+}
+
+/** The key as it will be after the write, except that the revision of the commit is not known yet. */
+function afterWrite({ key, value, lease = 0n }: Write, stored?: KeyValue): KeyValue | undefined {
+  return (
+    value && {
+      key,
+      value,
+      lease,
+      modRevision: 0,
+      createRevision: stored?.createRevision ?? 0,
+      version: (stored?.version ?? 0) + 1,
+    }
+  );
 }
 
 class Attempt<Value, Input> implements Transaction<Value, Input> {
   readonly #calls: Calls;
   readonly #codec: Codec<Value, Input>;
   readonly #options: RequestOptions;
-  /** The revisions of the keys that were read. 0: the key did not exist. */
-  readonly #read = new Map<string, number>();
+  /** The keys that were read from the store, by `keyId`. The revision is 0 if the key did not exist. */
+  readonly #read = new Map<string, Pick<KeyValue, "key" | "modRevision">>();
   readonly #listed: KeyRange[] = [];
+  /** The last write to each key, by `keyId`. */
   readonly #writes = new Map<string, Write>();
   readonly #validations: Promise<unknown>[] = [];
   /** The revision that all reads use, or 0 before the first read. */
   #revision = 0;
   /** Pending while the first read, which determines the revision, is in flight. */
   #first: Promise<void> | null = null;
+  #hasEnded = false;
 
   constructor(calls: Calls, codec: Codec<Value, Input>, options: RequestOptions) {
     this.#calls = calls;
@@ -54,37 +72,67 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
   }
 
   async get(key: string): Promise<Value | undefined> {
-    checkEncoding(this.#calls.log, "transaction.get", key);
-    const found = await this.#atOneRevision(async (revision) => {
-      const { header, response } = await range(this.#calls, { key: keyBytes(key), revision }, this.#options);
-      return { revision: header.revision, found: response.kvs[0] };
-    });
-    this.#read.set(key, found?.modRevision ?? 0);
+    this.#checkOpen("transaction.get");
+    checkText("transaction.get", "key", key);
+    const bytes = keyBytes(key);
+    const own = this.#writes.get(keyId(bytes));
+    if (own?.validated) await own.validated;
+    const found = own === undefined ? await this.#getStored(bytes) : afterWrite(own);
     return found === undefined ? undefined : (await toEntry(this.#codec, found)).value;
   }
 
+  async #getStored(key: Uint8Array): Promise<KeyValue | undefined> {
+    const found = await this.#atOneRevision(async (revision) => {
+      const { header, response } = await range(this.#calls, { key, revision }, this.#options);
+      return { revision: header.revision, found: response.kvs[0] };
+    });
+    this.#read.set(keyId(key), { key, modRevision: found?.modRevision ?? 0 });
+    return found;
+  }
+
   async list(keys: Keys, options: LimitOptions = {}): Promise<Entry<Value>[]> {
-    checkEncoding(this.#calls.log, "transaction.list", keys);
+    this.#checkOpen("transaction.list");
+    checkKeys("transaction.list", keys);
     options = readCallOptions(this.#calls.log, "transaction.list", options);
     const whole = rangeOf(keys);
-    const limit = options?.limit ?? Number.POSITIVE_INFINITY;
+    const { limit = Number.POSITIVE_INFINITY, includeLockKeys } = options ?? {};
     if (limit === 0) return [];
-    const reading = { ...this.#options, limit, includeLockKeys: options?.includeLockKeys };
-    const found = await this.#atOneRevision(async (at) => {
-      const all: KeyValue[] = [];
-      let revision = at;
-      for await (const page of readVisiblePages(this.#calls, whole, reading, at)) {
-        revision = page.revision;
-        all.push(...page.keyValues);
-      }
-      return { revision, found: all };
-    });
-    const entries: Entry<Value>[] = [];
-    for (const each of found) entries.push(await toEntry(this.#codec, each));
-    for (const { key, revision } of entries) this.#read.set(key, revision);
-    const last = found[limit - 1];
+    const own = [...this.#writes.values()].filter(({ key }) => contains(whole, key));
+    // Each write may remove one stored key from the result.
+    const stored = await this.#listStored(whole, { limit: limit + own.length, includeLockKeys });
+    const merged = new Map(stored);
+    for (const write of own) {
+      if (write.validated) await write.validated;
+      const id = keyId(write.key);
+      const written = afterWrite(write, stored.get(id));
+      if (written === undefined || (omitsLockKeys(whole, { includeLockKeys }) && isNamedAfterItsLease(written)))
+        merged.delete(id);
+      else merged.set(id, written);
+    }
+    // An ID has one character for each byte, so IDs sort like keys.
+    const found = [...merged].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, limit);
+    // The comparison of the range detects writes, but only that of a key detects its deletion.
+    for (const [id] of found) {
+      const read = stored.get(id);
+      if (read !== undefined) this.#read.set(id, read);
+    }
+    const last = found[limit - 1]?.[1];
     this.#listed.push(last === undefined ? whole : { key: whole.key, rangeEnd: keyAfter(last.key) });
+    const entries: Entry<Value>[] = [];
+    for (const [, each] of found) entries.push(await toEntry(this.#codec, each));
     return entries;
+  }
+
+  #listStored(keyRange: KeyRange, options: LimitOptions): Promise<ReadonlyMap<string, KeyValue>> {
+    return this.#atOneRevision(async (at) => {
+      const found = new Map<string, KeyValue>();
+      let revision = at;
+      for await (const page of readVisiblePages(this.#calls, keyRange, { ...this.#options, ...options }, at)) {
+        revision = page.revision;
+        for (const each of page.keyValues) found.set(keyId(each.key), each);
+      }
+      return { revision, found };
+    });
   }
 
   /**
@@ -107,18 +155,36 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
     this.#first = null;
   }
 
-  put(key: string, value: Input, options: LifetimeOptions = {}): void {
+  put(key: string, value: Input, options: LifetimeOptions & LockKeyOptions = {}): void {
     const { log } = this.#calls;
-    checkEncoding(log, "transaction.put", key);
+    this.#checkOpen("transaction.put");
+    checkText("transaction.put", "key", key);
     options = readCallOptions(log, "transaction.put", options);
-    const { write, validated } = toWrite(log, this.#codec, key, value, options.lease);
+    const { write, validated } = toWrite(this.#codec, key, value, options);
     if (validated !== null) this.#validations.push(validated);
-    this.#writes.set(key, { ...write, ttlSeconds: ttlSecondsOf(log, options) });
+    this.#writes.set(keyId(write.key), { ...write, validated, ttlSeconds: ttlSecondsOf(log, options) });
   }
 
   delete(key: string): void {
-    checkEncoding(this.#calls.log, "transaction.delete", key);
-    this.#writes.set(key, { key: keyBytes(key) });
+    this.#checkOpen("transaction.delete");
+    checkText("transaction.delete", "key", key);
+    const bytes = keyBytes(key);
+    this.#writes.set(keyId(bytes), { key: bytes });
+  }
+
+  #checkOpen(method: string): void {
+    if (this.#hasEnded)
+      throw invalid(
+        `${method} was called after the transaction's function had ended: await all of its work inside that function, and use for...of instead of forEach with an async callback`,
+      );
+  }
+
+  async run<Result>(work: (transaction: Transaction<Value, Input>) => Result | Promise<Result>): Promise<Result> {
+    try {
+      return await work(this);
+    } finally {
+      this.#hasEnded = true;
+    }
   }
 
   /** Returns false if something that the transaction read has changed. */
@@ -126,7 +192,7 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
     if (this.#writes.size === 0) return true;
     for (const validated of this.#validations) await validated;
     const compare = [
-      ...Array.from(this.#read, ([key, revision]) => isAtRevision(keyBytes(key), revision)),
+      ...Array.from(this.#read.values(), ({ key, modRevision }) => isAtRevision(key, modRevision)),
       ...this.#listed.map(({ key, rangeEnd }) => isOlderThan(key, rangeEnd, this.#revision)),
     ];
     const writes = [...this.#writes.values()];
@@ -153,7 +219,7 @@ export async function transact<Value, Input, Result>(
     const pause = backoff.next().value;
     const attempt = new Attempt(calls, codec, options);
     try {
-      const result = await work(attempt);
+      const result = await attempt.run(work);
       if (await attempt.commit(expiring)) return result;
     } catch (error) {
       // If the transaction's revision was compacted, retry at a newer one.

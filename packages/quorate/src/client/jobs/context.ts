@@ -7,8 +7,8 @@ import type { JobLoop } from "./loop.js";
 import { Presence } from "./presence.js";
 
 export interface JobContext extends LockContext {
-  /** The loops of the scheduled jobs by name, oldest first. */
-  readonly jobLoops: Map<string, JobLoop[]>;
+  /** The newest loop of each scheduled job, by name. */
+  readonly jobLoops: Map<string, JobLoop>;
   readonly alarms: Alarms;
   readonly presence: Presence;
   /** The totals in the latest result of `jobMetrics`, by name. */

@@ -67,6 +67,7 @@ export class JobLoop {
   /** Leaves all further work to the newer loop. Unlike stopping the job, this lets a run in progress finish. */
   retireFor(newer: JobLoop): void {
     this.#retiredAt ??= newer.#state.start;
+    this.wake();
   }
 
   async #step(active: AbortSignal): Promise<Action["type"]> {
@@ -111,17 +112,9 @@ export class JobLoop {
     if (signal.aborted) await calls.waitFor(recorded, FINISH_MS);
   }
 
-  #decide(keys: Omit<Observation, "siblings" | "retiredAt">): Action {
+  #decide(keys: Omit<Observation, "retiredAt">): Action {
     const { job } = this;
-    const loops = this.#context.jobLoops.get(job.name) ?? [];
-    const siblings = loops
-      .filter((each) => each !== this && !each.job.signal.aborted && each.#retiredAt === null)
-      .map((each) => ({
-        ...each.job.ticks,
-        isNewer: loops.indexOf(each) > loops.indexOf(this),
-        since: each.job.catchUp ? Number.NEGATIVE_INFINITY : each.#state.start,
-      }));
-    const observation = { ...keys, siblings, retiredAt: this.#retiredAt };
+    const observation = { ...keys, retiredAt: this.#retiredAt };
     const { state, action, reports } = decide(job, this.#state, observation, now(this.#context.calls.clock));
     this.#state = state;
     for (const report of reports) job.reports.publish(report);

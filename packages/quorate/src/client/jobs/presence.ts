@@ -26,7 +26,7 @@ export class Presence {
   #lease: Lease | null = null;
   #grant: Promise<Lease> | null = null;
   #activeCount = 0;
-  /** Numbers the keys, so that a job that is scheduled twice has two. */
+  /** Numbers the keys, so that a job and its replacement have one each. */
   #totalCount = 0;
   /** The jobs' first attempts that have not ended. */
   readonly #firstAttempts = new Set<Promise<unknown>>();

@@ -1,9 +1,7 @@
 /** Tells the application about every run that did not succeed, and about ticks that could not run. */
-import { scheduleWarnings } from "../../cron/index.js";
 import { JOBS_PREFIX, type JobRecord } from "../../protocol/index.js";
 import { messageOf, withNeededPrefix } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
-import type { Ticks } from "./cron.js";
 import type { Report } from "./scheduler.js";
 
 /** A hung run blocks every tick, and a job may tick every second. */
@@ -83,17 +81,6 @@ export class JobReports {
   cannotStart(error: unknown): void {
     const reason = withNeededPrefix(error, "it", JOBS_PREFIX + this.#name);
     this.#log.warnOnce(`job "${this.#name}" cannot start, still retrying: ${messageOf(reason)}`);
-  }
-
-  doubtSchedule(ticks: Ticks, now: number): void {
-    for (const warning of scheduleWarnings(ticks, (time) => ticks.after(time), now))
-      this.#log.warn(`job "${this.#name}" may run at the wrong time, because ${warning}`, { job: this.#name });
-  }
-
-  scheduledTwice(hasSamePattern: boolean): void {
-    const effect = hasSamePattern ? "only the newest function runs" : "both patterns run, each with its own function";
-    const message = `job "${this.#name}" is already scheduled on this store, so ${effect}: stop the old job first, or use another name`;
-    this.#log.warn(message, { job: this.#name });
   }
 
   #warnAbout(run: JobRecord, what: string): void {

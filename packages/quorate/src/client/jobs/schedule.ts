@@ -1,13 +1,14 @@
 /** `store.schedule`: validates the arguments, and starts the job's loop. */
 import { detached } from "@quorate/raft/internal";
+import { misreadingOf } from "../../cron/index.js";
 import { JOB_KEY_SUFFIX } from "../../protocol/index.js";
-import { StoreError } from "../basics/errors.js";
+import { invalid, StoreError } from "../basics/errors.js";
 import { link } from "../basics/signals.js";
 import { currentNames, withNames } from "../calls/tracing.js";
 import { DEFAULT_TTL_MS } from "../data/lease.js";
 import type { RetryPolicy } from "./attempts.js";
 import type { JobContext } from "./context.js";
-import { isSamePattern, parseTicks } from "./cron.js";
+import { parseTicks } from "./cron.js";
 import type { Job } from "./job.js";
 import { JobLoop } from "./loop.js";
 import { JobReports } from "./reports.js";
@@ -52,15 +53,19 @@ export async function schedule(
   const { calls } = context;
   const start = calls.clock.wallMs();
   const ticks = await parseTicks(cron, timeZone, start);
+  const misreading = misreadingOf(ticks);
+  if (misreading !== null) throw invalid(`job "${name}" would run at the wrong time, because ${misreading}`);
+  if (JOB_KEY_SUFFIX.test(name))
+    throw invalid(`job "${name}" would share its key with the job "${name.replace(JOB_KEY_SUFFIX, "")}": give it another name`);
   calls.check(signal);
   // Even inside a `once` function, the job would be stopped before its first run.
   calls.drain.check();
+  // Nothing awaits between this check and the start of the loop, so only one of two concurrent calls passes it.
+  if (!context.replacesByName && context.jobLoops.get(name)?.job.signal.aborted === false)
+    throw invalid(`job "${name}" is already scheduled on this store: stop that job first, or use another name`);
   const stopped = new AbortController();
   const any = link(stopped.signal, signal, calls.drain.signal);
   const reports = new JobReports(calls.log, name);
-  reports.doubtSchedule(ticks, start);
-  if (JOB_KEY_SUFFIX.test(name))
-    calls.log.warnOnce(`job "${name}" shares its key with the job "${name.replace(JOB_KEY_SUFFIX, "")}": give it another name`);
   const owner = signal !== undefined && context.callers.signals.has(signal) ? signal : undefined;
   const job = { ...limitsOf(limits), name, ticks, catchUp, ttlMs, work, signal: any.signal, owner, reports };
   const names = currentNames();
@@ -84,23 +89,11 @@ function limitsOf({
   return { retries, retryDelayMs, maxRetryDelayMs, runTimeoutMs };
 }
 
-async function runLoop({ calls, jobLoops, replacesByName }: JobContext, loop: JobLoop): Promise<void> {
-  const { name, ticks, reports, signal } = loop.job;
+async function runLoop({ calls, jobLoops }: JobContext, loop: JobLoop): Promise<void> {
+  const { name } = loop.job;
   using _running = calls.drain.enter(`job "${name}"`);
-  const loops = jobLoops.get(name) ?? [];
-  const others = loops.filter(({ job }) => !job.signal.aborted);
-  if (replacesByName) for (const other of others) other.retireFor(loop);
-  else if (others.length > 0) reports.scheduledTwice(others.every(({ job }) => isSamePattern(job.ticks, ticks)));
-  // What each loop is responsible for depends on the others.
-  const wakeAll = (): void => {
-    for (const each of loops) each.wake();
-  };
-  jobLoops.set(name, loops);
-  loops.push(loop);
-  signal.addEventListener("abort", wakeAll);
-  wakeAll();
+  jobLoops.get(name)?.retireFor(loop);
+  jobLoops.set(name, loop);
   await loop.run();
-  loops.splice(loops.indexOf(loop), 1);
-  wakeAll();
-  if (loops.length === 0) jobLoops.delete(name);
+  if (jobLoops.get(name) === loop) jobLoops.delete(name);
 }

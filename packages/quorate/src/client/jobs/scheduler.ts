@@ -28,7 +28,7 @@ import type { Moment } from "../basics/clock.js";
 import { msUntilRetry, type PlannedRun } from "./attempts.js";
 import { findMissedTick, isRegistered } from "./catch-up.js";
 import { claimedWith, statusOf } from "./claimed-ticks.js";
-import { isSamePattern, latestTick, type Pattern } from "./cron.js";
+import { latestTick } from "./cron.js";
 import type { Policy } from "./job.js";
 
 /** After the wall clock was set back, ticks that are up to this old still run, because that is how long it can go unnoticed. */
@@ -45,13 +45,6 @@ export interface LastRun {
   readonly record: JobRecord;
 }
 
-/** A scheduler of the same name on the same store, as after a hot reload. */
-export interface Sibling extends Pattern {
-  readonly isNewer: boolean;
-  /** It handles the ticks after this time. */
-  readonly since: number;
-}
-
 export interface Observation {
   /** When the read of the keys began, by the wall clock. */
   readonly readAt: number;
@@ -59,7 +52,6 @@ export interface Observation {
   readonly request: JobRequest | null;
   readonly schedule: JobSchedule | null;
   readonly pause: JobPause | null;
-  readonly siblings: readonly Sibling[];
   /** When a newer scheduler replaced this one for good, or null. */
   readonly retiredAt: number | null;
 }
@@ -85,7 +77,7 @@ export interface SchedulerState {
 export type Action =
   | { readonly type: "claim"; readonly run: PlannedRun; readonly takesRequest: boolean }
   | { readonly type: "register"; readonly schedule: JobSchedule }
-  /** Ends early if a key or a sibling changes, or if the wall clock is set. */
+  /** Ends early if a key changes, if the scheduler is retired, or if the wall clock is set. */
   | { readonly type: "sleep"; readonly ms: number }
   | { readonly type: "observe" }
   | { readonly type: "exit" };
@@ -171,11 +163,12 @@ function admitTick({ job: { ticks }, state, now: { wallMs }, retiredAt }: Step):
 }
 
 /** Returns what becomes of the pending tick, or null if it is skipped or has been claimed. */
-function judgeTick({ job, state: { pending }, last, pause, siblings, now, reports }: Step, isNew: boolean): Pending | null {
+function judgeTick({ job, state: { pending }, last, pause, retiredAt, now, reports }: Step, isNew: boolean): Pending | null {
   if (pending === null) return null;
   const { tick } = pending;
   if (isSkippedBy(pause, tick, now)) return null;
-  if (siblings.some((each) => each.isNewer && isSamePattern(each, job.ticks) && each.since < tick)) return null;
+  // The latest overdue tick belongs to the newer scheduler.
+  if (retiredAt !== null && tick > retiredAt) return null;
   if (last === null) return { tick, waitsFor: "nothing" };
   const { record } = last;
   const status = statusOf(tick, record, now.wallMs);
@@ -211,7 +204,7 @@ function claimOf(step: Step): Action | null {
     return claim({ ...run, skippedFrom: skippedBefore(job, tick, last) });
   }
   if (last?.is === "unstarted" && (!isInForce(pause) || isRequested(last.record))) return claim(last.record);
-  if (retiredAt !== null || !isResponsible(step)) return null;
+  if (retiredAt !== null) return null;
   if (record?.retryAt !== undefined) {
     const run = { ...record, attempt: (record.attempt ?? 1) + 1, skippedFrom: undefined };
     if (request !== null && asksForRetry(request.tick, record)) return claim({ ...run, requestId: request.id }, true);
@@ -243,19 +236,13 @@ function idleActionOf(step: Step): Action {
     return { type: "register", schedule: { cron: job.ticks.cron, timeZone: job.ticks.timeZone, since: timeOf(state.start) } };
   if (last?.is === "alive") return { type: "sleep", ms: Math.min(toTick, job.ttlMs / CHECKS_PER_TTL) };
   if (last?.record.retryAt === undefined) return state.next === null ? { type: "exit" } : { type: "sleep", ms: toTick };
-  return { type: "sleep", ms: isResponsible(step) && !isInForce(pause) ? Math.min(toTick, msToRetry(step)) : toTick };
+  return { type: "sleep", ms: !isInForce(pause) ? Math.min(toTick, msToRetry(step)) : toTick };
 }
 
 /** Either clock can make a retry due. The monotonic clock stops during a suspend, and the wall clock can be set back. */
 function msToRetry({ state: { seen }, now }: Step): number {
   assert(seen?.record.retryAt !== undefined, "a retry needs a run that has attempts left");
   return Math.min(Date.parse(seen.record.retryAt) - now.wallMs, seen.retryBy - now.monotonicMs);
-}
-
-/** Among siblings, the newest starts retries and requests. For a retry, those with the run's pattern come first. */
-function isResponsible({ job, last, siblings }: Step): boolean {
-  const fits = (pattern: Pattern): boolean => last?.record.retryAt !== undefined && isSamePattern(pattern, last.record);
-  return siblings.every((each) => (fits(each) === fits(job.ticks) ? !each.isNewer : fits(job.ticks)));
 }
 
 function checkInvariants({ state, last, pause, now }: Step, action: Action): void {

@@ -6,7 +6,6 @@
  */
 
 import { detached } from "@quorate/raft/internal";
-import type { Log } from "../../basics/log.js";
 import type { Calls } from "../../calls/calls.js";
 import { currentHeader } from "../kv.js";
 import type { Watcher } from "./watcher.js";
@@ -46,19 +45,10 @@ export class RestoreCheck {
         if (header === null) this.#suspects.add(watcher);
         else if (header.revision < reached)
           watcher.historyReplaced(`its revision went back from ${reached} to ${header.revision}`);
-        else if (header.revision < after) warnAboutFutureStart(this.#calls.log, after, header.revision);
+        else if (header.revision < after) watcher.historyReplaced(`it is at revision ${header.revision}, but after is ${after}`);
       }
       if (header === null) await this.#calls.pause(RETRY_MS, undefined, true);
     }
     this.#isRunning = false;
   }
-}
-
-/** Not an error, because a program may deliberately wait for a future revision. */
-function warnAboutFutureStart(log: Log, after: number, current: number): void {
-  log.warnOnce(
-    `a watch starts after revision ${after}, but the cluster is only at revision ${current}, so the watch reports nothing until then. ` +
-      "If the cluster was restored from a backup, start a new watch without `after`",
-    "future watch",
-  );
 }

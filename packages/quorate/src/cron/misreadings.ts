@@ -1,24 +1,17 @@
 /** Recognizes schedules that are valid, but probably run at other times than their author meant. */
 import type { JobPattern } from "../protocol/index.js";
 
-/** Enough to show a working week that starts a day late. */
-const SHOWN_RUNS = 5;
 /** Abbreviations that have the meaning that people expect, including daylight saving time. */
 const CLEAR_ABBREVIATIONS = ["GMT", "UCT", "CET", "EET", "MET", "WET", "HST", "JST", "PST"];
 
-/** Returns one sentence per warning, with the remedy and the next runs. `after` gives the first tick after a time. */
-export function scheduleWarnings({ cron, timeZone }: JobPattern, after: (time: number) => number | null, now: number): string[] {
-  const runsIn = (zone: string): string => `Its next runs are ${nextRuns(after, now, zone).join("; ")} (${zone})`;
-  const [dialect, abbreviation] = [dialectWarning(cron), zoneWarning(timeZone)];
-  return [
-    ...(dialect === null ? [] : [`the pattern "${cron}" ${dialect}. ${runsIn(timeZone)}`]),
-    // In the zone itself, the times would look right.
-    ...(abbreviation === null ? [] : [`timeZone "${timeZone}" ${abbreviation}. ${runsIn("UTC")}`]),
-  ];
+/** Describes the mistake and its remedy, or returns null. It applies only to new schedules, so that stored ones still parse. */
+export function misreadingOf({ cron, timeZone }: JobPattern): string | null {
+  const dialect = foreignDialect(cron);
+  return dialect === null ? ambiguousZone(timeZone) : `the pattern "${cron}" ${dialect}`;
 }
 
 /** Quartz, Spring and AWS write a question mark for one of the two days, so its position reveals where a pattern comes from. */
-function dialectWarning(cron: string): string | null {
+function foreignDialect(cron: string): string | null {
   const fields = cron.trim().split(/\s+/);
   const [second, minute, hour, day, month, weekday = ""] = fields.length === 5 ? ["0", ...fields] : fields;
   if (fields.length === 6 && (hour === "?") !== (month === "?") && ![second, minute, day, weekday].includes("?"))
@@ -37,16 +30,9 @@ function dependsOnFirstWeekday(field: string): boolean {
 }
 
 /** The runtime accepts some abbreviations as aliases: BST is Dhaka's, and EST never changes to daylight saving time. */
-function zoneWarning(timeZone: string): string | null {
+function ambiguousZone(timeZone: string): string | null {
   if (!/^[a-z]{2}t$/i.test(timeZone) || CLEAR_ABBREVIATIONS.includes(timeZone.toUpperCase())) return null;
   const meaning = new Intl.DateTimeFormat("en", { timeZone }).resolvedOptions().timeZone;
   const effect = meaning === timeZone.toUpperCase() ? "has no daylight saving time" : `is read as ${meaning}`;
-  return `is an abbreviation that ${effect}: pass the IANA name of your city, like "Europe/London"`;
-}
-
-function nextRuns(after: (time: number) => number | null, now: number, timeZone: string): string[] {
-  const format = new Intl.DateTimeFormat("en-GB", { timeZone, dateStyle: "full", timeStyle: "medium" });
-  const runs: string[] = [];
-  for (let tick = after(now); tick !== null && runs.length < SHOWN_RUNS; tick = after(tick)) runs.push(format.format(tick));
-  return runs;
+  return `timeZone "${timeZone}" is an abbreviation that ${effect}: pass the IANA name of your city, like "Europe/London"`;
 }
