@@ -56,6 +56,7 @@ export const PROMISE_FACE: ReadonlySet<string> = new Set([
   "packages/raft/src/runtime/api/node.ts",
   "packages/raft/src/runtime/facade/node-api.ts",
   "packages/raft/src/runtime/api/event-stream.ts",
+  "packages/raft/src/runtime/api/interruptible.ts",
 ]);
 
 /** Replaces the global clocks and random sources with simulated ones, so it has to name them. */

@@ -54,6 +54,7 @@ export {
   shown,
   shownPath,
 } from "./runtime/api/given-options.js";
+export { interruptible } from "./runtime/api/interruptible.js";
 export { parseCluster } from "./runtime/api/member-options.js";
 export { URGENT_CALLER } from "./runtime/api/node-call-options.js";
 export type { Founder } from "./runtime/api/node-options.js";

@@ -123,7 +123,7 @@ export function backUpDirectory(
  * await writeBackupFile("monday.backup", node.backup());
  * ```
  */
-export function writeBackupFile(
+export async function writeBackupFile(
   file: string,
   parts: AsyncIterable<Uint8Array>,
   options: ProgressOptions = {},
@@ -137,7 +137,12 @@ export function writeBackupFile(
       yield* put(part.value);
     }
   };
-  return promised(() => writeBackup(observed(disk, options), name, fill, createRandom().nextUint32()));
+  try {
+    return await promised(() => writeBackup(observed(disk, options), name, fill, createRandom().nextUint32()));
+  } finally {
+    // After a failure, the stream would otherwise keep its snapshot on the disk.
+    await iterator.return?.();
+  }
 }
 
 /** Durably renames a file within its folder. Resolves with false, and changes nothing, if `file` exists. */

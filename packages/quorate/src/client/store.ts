@@ -1,13 +1,14 @@
 /** The public interface of an embedded or remote store. */
 
 import "./basics/dispose-symbols.js";
-import { asNumber } from "@quorate/raft/internal";
+import { asNumber, interruptible } from "@quorate/raft/internal";
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
 import { checkCodec, checkFunction, checkTarget, invalidArgument } from "./basics/arguments.js";
 import { type Method, readCallOptions } from "./basics/call-options.js";
 import { type Codec, isPending } from "./basics/codec.js";
 import { invalid, type StoreError } from "./basics/errors.js";
 import { type Log, PROCESS_LOG } from "./basics/log.js";
+import { link } from "./basics/signals.js";
 import { Calls, type RequestOptions } from "./calls/calls.js";
 import { named } from "./calls/tracing.js";
 import { listLocks } from "./coordination/inspect.js";
@@ -187,8 +188,15 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * for await (const { key } of store.scan("users/", { startAfter: "users/ann" })) console.log(key); // users/bob
    * ```
    */
-  async *scan(keys: Keys, options: ScanOptions = {}): AsyncGenerator<Entry<Value>, void> {
+  scan(keys: Keys, options: ScanOptions = {}): AsyncGenerator<Entry<Value>, void> {
+    const stop = new AbortController();
+    return interruptible(this.#scan(keys, options, stop.signal), stop);
+  }
+
+  async *#scan(keys: Keys, options: ScanOptions, stop: AbortSignal): AsyncGenerator<Entry<Value>, void> {
     options = this.#readCall("scan", keys, options);
+    using either = link(options.signal, stop);
+    options = { ...options, signal: either.signal };
     const { calls } = this.#shared;
     const rest = rangeAfter(rangeOf(keys), options.startAfter);
     if (rest === null) return;
@@ -196,7 +204,8 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     for await (const { keyValues } of readVisiblePages(calls, rest, options, 0, () => skipped))
       for (const each of keyValues) {
         calls.check(options.signal);
-        const entry = await toEntryOrSkip(this.#codec, each, options);
+        const decoded = toEntryOrSkip(this.#codec, each, options);
+        const entry = isPending(decoded) ? await decoded : decoded;
         calls.check(options.signal);
         if (entry === null) skipped += 1;
         else yield entry;
@@ -344,8 +353,15 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * }
    * ```
    */
-  async *watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<Change<Value>, void> {
+  watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<Change<Value>, void> {
+    const stop = new AbortController();
+    return interruptible(this.#watch(keys, options, stop.signal), stop);
+  }
+
+  async *#watch(keys: Keys, options: WatchOptions, stop: AbortSignal): AsyncGenerator<Change<Value>, void> {
     options = this.#readCall("watch", keys, options);
+    using either = link(options.signal, stop);
+    options = { ...options, signal: either.signal };
     const { calls, watches, callers } = this.#shared;
     const isPartial = yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options, callers.admission());
     await this.#endedByClose();
@@ -725,9 +741,14 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * }
    * ```
    */
-  async *observeLeader(name: string, options: ObserveOptions = {}): AsyncGenerator<Leader | undefined, void> {
-    options = this.#readCall("observeLeader", name, options);
-    yield* observeLeader(this.#shared, name, options);
+  observeLeader(name: string, options: ObserveOptions = {}): AsyncGenerator<Leader | undefined, void> {
+    const stop = new AbortController();
+    return interruptible(this.#observeLeader(name, options, stop.signal), stop);
+  }
+
+  async *#observeLeader(name: string, options: ObserveOptions, stop: AbortSignal): AsyncGenerator<Leader | undefined, void> {
+    using either = link(this.#readCall("observeLeader", name, options).signal, stop);
+    yield* observeLeader(this.#shared, name, { signal: either.signal });
     await this.#endedByClose();
   }
 

@@ -1,10 +1,12 @@
-/** Every iterator that takes a signal delivers nothing once it has been stopped, whatever it was doing. */
-import { types } from "node:util";
+/** Every iterator that takes a signal delivers nothing once it has been stopped, and every iterator can be ended while it waits. */
+import { getEventListeners } from "node:events";
 import { defineMachine, openRaftNode } from "@quorate/raft";
-import { freePorts, Processes } from "@quorate/test-support";
-import { afterAll, afterEach, beforeEach, describe, expect, test } from "vitest";
+import { ControlCall } from "@quorate/raft/internal";
+import { freePorts, GENEROUS_MS, Processes } from "@quorate/test-support";
+import { afterAll, afterEach, beforeEach, describe, expect, expectTypeOf, onTestFinished, test, vi } from "vitest";
 import { json, Store, text } from "../../src/client/index.js";
-import { CallCode, CallError } from "../../src/client/transport/channel.js";
+import { CallCode, CallError, type Channel } from "../../src/client/transport/channel.js";
+import { type EmbeddedStore, openStore } from "../../src/index.js";
 import { ScriptedCluster } from "./scripted-cluster.js";
 
 /** `read`, `decoded` and `delivered` occur once for each response, value and item. */
@@ -150,9 +152,82 @@ test("scan is a read, so it continues during the drain", async () => {
   expect(keys).toEqual(["k/a", "k/b", "k/c"]);
 });
 
-test("the table has every iterator of the store", () => {
-  const generators = Object.entries(Object.getOwnPropertyDescriptors(Store.prototype)).filter(([, { value }]) =>
-    types.isGeneratorFunction(value),
+type Items = AsyncIterableIterator<unknown> & AsyncDisposable;
+interface Waiting {
+  readonly items: Items;
+  /** Counts what the iterator holds on the server. It is positive once the iterator is waiting. */
+  readonly held: () => number;
+}
+
+const watching = (items: Items): Waiting => ({ items, held: () => cluster.watchStreams });
+
+/** The first read never gets a response, so it is held until the store cancels it. */
+function reading(items: Items): Waiting {
+  let held = 0;
+  vi.spyOn(cluster as Channel, "unary").mockImplementation(
+    (_path, _request, { signal }) =>
+      new Promise((_, reject) => {
+        held += 1;
+        signal?.addEventListener("abort", () => {
+          held -= 1;
+          reject(new CallError(CallCode.CANCELLED, "canceled"));
+        });
+      }),
   );
-  expect(generators.map(([name]) => name)).toEqual([SCAN, WATCH, LEADER].map(({ name }) => name));
+  return { items, held: () => held };
+}
+
+/** The member is reached through its socket, and never sends the items. */
+async function remote(open: (node: EmbeddedStore["node"]) => Items): Promise<Waiting> {
+  const shared = await openStore({ directory: processes.folder(), shared: true });
+  const sendAll = vi.spyOn(ControlCall.prototype, "sendAll").mockImplementation(() => new Promise(() => undefined));
+  onTestFinished(() => shared.close().finally(() => sendAll.mockRestore()));
+  const calls = sendAll.mock.contexts as ControlCall[];
+  return { items: open(shared.node), held: () => calls.filter(({ signal }) => !signal.aborted).length };
+}
+
+const WAITS: Record<string, (signal: AbortSignal) => Waiting | Promise<Waiting>> = {
+  "scan, waiting for a page": (signal) => reading(store.scan("k/", { signal })),
+  "watch, waiting for its listing": (signal) => reading(store.watch("k/", { signal })),
+  "watch, waiting for a change": (signal) => watching(store.watch("none/", { signal })),
+  "observeLeader, waiting for its first read": (signal) => reading(store.observeLeader("x", { signal })),
+  "observeLeader, waiting for a change": async (signal) => {
+    const leaders = store.observeLeader("x", { signal });
+    await leaders.next();
+    return watching(leaders);
+  },
+  "node.events of a shared store": () => remote((node) => node.events()),
+  "node.backup of a shared store": () => remote((node) => node.backup()),
+};
+
+const ENDS: Record<string, (items: Items) => unknown> = {
+  return: async (items) => expect(await items.return?.()).toEqual({ done: true }),
+  throw: (items) => expect(items.throw?.(new Error("gone"))).rejects.toThrow("gone"),
+  disposal: (items) => items[Symbol.asyncDispose](),
+};
+
+describe.each(Object.entries(WAITS))("%s", (_name, open) => {
+  test.each(Object.entries(ENDS))("%s ends the wait, and releases everything", async (_end, end) => {
+    const { signal } = new AbortController();
+    const { items, held } = await open(signal);
+    const pending = items.next();
+    await expect.poll(held, { timeout: GENEROUS_MS }).toBe(1);
+    await end(items);
+    expect([await pending, await items.next()]).toEqual([{ done: true }, { done: true }]);
+    await expect.poll(() => [held(), getEventListeners(signal, "abort")], { timeout: GENEROUS_MS }).toEqual([0, []]);
+  });
+});
+
+test("return does not wait for an onBadValue function that hangs", async () => {
+  const onBadValue = vi.fn<() => unknown>(() => new Promise(() => undefined));
+  const changes = store.as(json()).watch("bad", { after: 1, onBadValue });
+  cluster.store.put({ key: "bad", value: "{" });
+  const pending = changes.next();
+  await expect.poll(() => onBadValue.mock.calls, { timeout: GENEROUS_MS }).toHaveLength(1);
+  expect([await changes.return(), await pending, cluster.watchStreams]).toEqual([{ done: true }, { done: true }, 0]);
+});
+
+test("the tables have every iterator of the store", () => {
+  type Iterators = { [Name in keyof Store]: Store[Name] extends (...args: never[]) => AsyncIterable<unknown> ? Name : never };
+  expectTypeOf<Iterators[keyof Store]>().toEqualTypeOf<"scan" | "watch" | "observeLeader">();
 });

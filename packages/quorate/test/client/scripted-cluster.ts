@@ -120,6 +120,10 @@ export class ScriptedCluster implements Channel {
     return [...this.#leases];
   }
 
+  get watchStreams(): number {
+    return this.#watchListeners.size;
+  }
+
   reconnectWatches(): void {
     this.dropsWatchResponses = false;
     for (const listener of this.#watchListeners) listener.ended(null);

@@ -1,6 +1,7 @@
 /** Wraps a node's API, so that virtual time passes while one of its calls is pending. */
 import { BACKGROUND, type Background } from "../machine/api/timing.js";
 import { atTime, TEST_STOPWATCH } from "../machine/testing/clock.js";
+import { interruptible } from "../runtime/api/interruptible.js";
 import type { Query } from "../runtime/group/requests.js";
 import type { RaftNode, Session, StateMachine } from "../runtime/index.js";
 import type { TestNode } from "./types.js";
@@ -50,13 +51,6 @@ export function testNode(node: RaftNode<StateMachine>, { id, time, call, ended, 
 
 type Next<Value> = Promise<IteratorResult<Value>>;
 
-function iterating<Value>(source: AsyncIterable<Value>, wait: (next: Next<Value>) => Next<Value>): AsyncIterableIterator<Value> {
-  const iterator = source[Symbol.asyncIterator]();
-  return {
-    next: () => wait(iterator.next()),
-    return: async () => (await iterator.return?.()) ?? { done: true, value: undefined },
-    [Symbol.asyncIterator]() {
-      return this;
-    },
-  };
+function iterating<Value>(source: AsyncIterator<Value>, wait: (next: Next<Value>) => Next<Value>): AsyncGenerator<Value, void> {
+  return interruptible({ ...source, next: () => wait(source.next()) });
 }

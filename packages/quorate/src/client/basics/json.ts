@@ -112,7 +112,7 @@ const CYCLE_DEPTH = 100;
  */
 function findLoss(value: unknown, key: string | number, depth: number): Loss | null {
   if (typeof value === "string" || typeof value === "boolean" || value === null || Number.isFinite(value)) return null;
-  const toJSON = (value as { readonly toJSON?: unknown } | undefined)?.toJSON;
+  const { toJSON }: { readonly toJSON?: unknown } = value ?? {};
   const json: unknown = typeof toJSON === "function" ? toJSON.call(value, String(key)) : value;
   if (typeof json !== "object" || json === null) {
     const isOmittedProperty = json === undefined && depth > 0 && typeof key === "string";

@@ -1,6 +1,7 @@
 /** `store.node` for a member in another thread or process. */
 import { setTimeout } from "node:timers/promises";
 import type { NodeEvent } from "@quorate/raft";
+import { interruptible } from "@quorate/raft/internal";
 import { notStartedError, type StoreNode } from "../member.js";
 import { type ControlClient, RECONNECT_MS } from "./client.js";
 import { remoteMembership } from "./remote-membership.js";
@@ -17,33 +18,24 @@ export function remoteNode(control: ControlClient): StoreNode {
       (await control.call({ method: "transferLeadership", options }, signal)) as string,
     // If the call fails, the member has stopped, and no longer leads either.
     stepDown: () => void control.call({ method: "stepDown" }).catch(() => undefined),
-    async *backup(options) {
-      for await (const { item } of control.replies({ method: "backup", args: options === undefined ? [] : [options] }))
-        if (typeof item === "string") yield Buffer.from(item, "base64");
+    backup(options) {
+      const stop = new AbortController();
+      return interruptible(partsOf(control, options === undefined ? [] : [options], stop.signal), stop);
     },
   };
 }
 
-/** Unlike a plain generator, this subscribes before the first `next`, and `return` interrupts a pending `next`. */
-function subscribe(control: ControlClient, except: readonly string[]): AsyncIterableIterator<NodeEvent> {
-  const stopped = new AbortController();
-  const events = eventsOf(control, except, stopped.signal);
-  let first: Promise<IteratorResult<NodeEvent>> | null = events.next();
-  return {
-    next() {
-      const next = first ?? events.next();
-      first = null;
-      return next;
-    },
-    return() {
-      stopped.abort();
-      first = null;
-      return events.return();
-    },
-    [Symbol.asyncIterator]() {
-      return this;
-    },
-  };
+async function* partsOf(control: ControlClient, args: unknown[], signal: AbortSignal): AsyncGenerator<Uint8Array, void> {
+  for await (const { item } of control.replies({ method: "backup", args }, signal))
+    if (typeof item === "string") yield Buffer.from(item, "base64");
+}
+
+/** Unlike a plain generator, this subscribes before the first `next`. */
+function subscribe(control: ControlClient, except: readonly string[]): AsyncGenerator<NodeEvent, void> {
+  const stop = new AbortController();
+  const events = eventsOf(control, except, stop.signal);
+  const early = [events.next()];
+  return interruptible({ next: () => early.pop() ?? events.next(), return: () => events.return() }, stop);
 }
 
 async function* eventsOf(

@@ -1,5 +1,5 @@
 /** Writes and watches, checked against the cluster's history: every write happens at most once, and no watch has a gap. */
-import type { Change } from "../../../src/client/index.js";
+import { abortedBy, type Change } from "../../../src/client/index.js";
 import { type App, codeOf, describe, settle } from "./app.js";
 import type { Cluster } from "./cluster.js";
 import type { KeyEvent } from "./history.js";
@@ -44,7 +44,15 @@ export class Data {
     this.#writes.set(value, write);
     const key = PREFIX + world.pick(["a", "b", "c"]);
     const signal = world.random.chance(100) ? app.abortAfter(1, 8) : undefined;
-    const settled = await settle(store.put(key, value, { signal, timeoutMs: world.pick([1000, 10_000]) }));
+    const options = { signal, timeoutMs: world.pick([1000, 10_000]) };
+    const inTransaction = async (): Promise<number> => {
+      await store.transact(async (transaction) => {
+        transaction.put(key, value);
+        world.require((await transaction.get(key)) === value, `a transaction did not read its own ${value}`);
+      }, options);
+      return write.events[0]?.revision ?? 0;
+    };
+    const settled = await settle(this.#writes.size % 4 === 0 ? inTransaction() : store.put(key, value, options));
     const result = describe(settled);
     world.note(`${value} ${result}`);
     if ("result" in settled) {
@@ -64,13 +72,14 @@ export class Data {
   watcher(app: App): () => Promise<void> {
     const { world, history } = app;
     let resume: { readonly after: number | undefined; readonly epoch: number } | null = null;
+    let count = 0;
     return async () => {
       const { after, epoch } = resume?.epoch === history.epoch ? resume : { after: undefined, epoch: history.epoch };
       const mayBeSilent = (): boolean => after !== undefined && epoch !== history.epoch;
       const watch: Watch = { app, sinceMs: world.nowMs, position: after, epochs: history.epochs, mayBeSilent };
       this.#watches.add(watch);
       world.note(`watches after ${after}`);
-      const settled = await settle(this.#follow(watch));
+      const settled = await settle(this.#follow(watch, ++count % 2 === 0));
       this.#watches.delete(watch);
       world.note(`the watch ${describe(settled)}`);
       const code = "error" in settled ? codeOf(settled.error) : "closed";
@@ -94,11 +103,15 @@ export class Data {
     }
   }
 
-  async #follow(watch: Watch): Promise<void> {
+  /** `usesReturn`: the watch is ended by a call of `return` while it waits, instead of by its signal. */
+  async #follow(watch: Watch, usesReturn: boolean): Promise<void> {
     const { app } = watch;
     const listed: string[] = [];
-    const options = { after: watch.position, signal: app.abortAfter(3000, 30_000) };
-    for await (const change of app.store.watch({ prefix: PREFIX }, options)) {
+    const signal = app.abortAfter(3000, 30_000);
+    const changes = app.store.watch({ prefix: PREFIX }, { after: watch.position, signal: usesReturn ? undefined : signal });
+    if (usesReturn) signal.addEventListener("abort", () => void changes.return());
+    for await (const change of changes) {
+      app.world.require(!signal.aborted, "a watch reported a change after it was ended");
       app.world.note(`sees ${textOf(change)}`);
       const { position } = watch;
       if (position === undefined) listed.push(textOf(change));
@@ -112,6 +125,7 @@ export class Data {
       app.world.require(watch.epochs.length > 0, `a watch at revision ${position} reported ${textOf(change)}, which is not next`);
       watch.position = resumeAfter;
     }
+    if (usesReturn && signal.aborted) throw abortedBy(signal.reason);
   }
 }
 

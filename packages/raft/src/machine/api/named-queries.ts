@@ -10,7 +10,7 @@ import type { MachineCodec } from "../values/codec.js";
 import { decodeResult } from "../values/messages.js";
 import type { WatchQueryOptions } from "./definition.js";
 import type { Functions } from "./query-table.js";
-import { failing, hasCode, type MachineQuery, readMachine, type WatchedNode, watchMachine } from "./watch.js";
+import { failing, hasCode, type MachineQuery, readMachine, stoppable, type WatchedNode, watchMachine } from "./watch.js";
 
 /** The key under which a test machine has the node that its calls go through. */
 export const NODE: unique symbol = Symbol.for("quorate.node");
@@ -40,7 +40,8 @@ export function callsByName({ commands, queries }: Functions, calls: NamedCalls,
       if (!queries.has(name))
         throw invalid(`there is no query ${shown(name)}: the queries are ${[...queries.keys()].join(", ") || "none"}`);
       if (!Array.isArray(args)) throw invalid(`args is ${shown(args)}: it must be an array of the query's arguments`);
-      return decoded(codec, watchTarget(targetOf("watchQuery", given), calls, encode(name, args), options));
+      const [target, message] = [targetOf("watchQuery", given), encode(name, args)];
+      return stoppable(options, (own) => decoded(codec, watchTarget(target, calls, message, own)));
     } catch (error) {
       return failing(error);
     }

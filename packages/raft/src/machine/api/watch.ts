@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { bound, detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
+import { interruptible } from "../../runtime/api/interruptible.js";
 import { DAY_MS } from "../../runtime/api/machine-options.js";
 import type { RaftNode, ReadOptions } from "../../runtime/api/node.js";
 import { type Standing, standingOf, WHILE_STANDING } from "../../runtime/api/node-call-options.js";
@@ -162,13 +163,37 @@ export function watch<Result>(
   options?: WatchQueryOptions,
   readOptions?: ReadOptions,
 ): AsyncGenerator<Result, void> {
-  if (typeof query === "function") return watchMachine(node, ofState(query), options, readOptions);
+  if (typeof query === "function") return stoppable(options, (own) => watchMachine(node, ofState(query), own, readOptions));
   return failing(invalid(`the query is ${shown(query)}: pass a function, such as (state) => state.count`));
 }
 
 /** A watch reports every error when it is iterated, so that a program handles them all in one place. */
-export async function* failing(error: unknown): AsyncGenerator<never, void> {
+export function failing(error: unknown): AsyncGenerator<never, void> {
+  return interruptible(rejecting(error));
+}
+
+async function* rejecting(error: unknown): AsyncGenerator<never, void> {
   yield Promise.reject(error);
+}
+
+/** Passes `open` a signal that is aborted with the caller's, and also when the caller ends the iterator. */
+export function stoppable<Result>(
+  { signal }: WatchQueryOptions = {},
+  open: (options: WatchQueryOptions) => AsyncGenerator<Result, void>,
+): AsyncGenerator<Result, void> {
+  const stop = new AbortController();
+  const source = open({ signal: stop.signal });
+  async function* linked(): AsyncGenerator<Result, void> {
+    if (signal?.aborted === true) return;
+    const abort = (): void => stop.abort();
+    signal?.addEventListener("abort", abort);
+    try {
+      yield* source;
+    } finally {
+      signal?.removeEventListener("abort", abort);
+    }
+  }
+  return interruptible(linked(), stop);
 }
 
 /** A generator resumes in the context of whoever asks for its next value, so the reads are bound to the caller of this function. */

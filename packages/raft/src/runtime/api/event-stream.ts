@@ -2,6 +2,7 @@
  * Delivers node events to listeners. A slow listener never blocks the node: once `LIMIT` events are buffered for it, further
  * events are dropped, and the listener is told how many.
  */
+import { interruptible } from "./interruptible.js";
 import type { EventOptions, NodeEvent } from "./node.js";
 
 const LIMIT = 1024;
@@ -34,10 +35,10 @@ export class EventStream {
   }
 
   /** Subscribes to future events. When the stream closes, the iterator yields its buffered events and then ends. */
-  listen(options?: EventOptions): AsyncIterableIterator<NodeEvent> {
+  listen(options?: EventOptions): AsyncIterableIterator<NodeEvent> & AsyncDisposable {
     const listener: Listener = { except: [...(options?.except ?? [])], waiting: [], dropped: 0, calls: [] };
     if (!this.#closed) this.#listeners.add(listener);
-    return {
+    return interruptible<NodeEvent>({
       next: () => this.#next(listener),
       return: () => {
         listener.waiting.length = 0;
@@ -45,10 +46,7 @@ export class EventStream {
         this.#end(listener);
         return Promise.resolve({ done: true, value: undefined });
       },
-      [Symbol.asyncIterator]() {
-        return this;
-      },
-    };
+    });
   }
 
   close(): void {

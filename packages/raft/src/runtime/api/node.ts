@@ -494,7 +494,7 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
    * await writeBackupFile("survivor.backup", node.backup({ local: true })); // needs no quorum
    * ```
    */
-  backup(options?: NodeBackupOptions | string): AsyncIterableIterator<Uint8Array>;
+  backup(options?: NodeBackupOptions | string): AsyncIterableIterator<Uint8Array> & AsyncDisposable;
   status(): NodeStatus;
   /**
    * The node's metrics in Prometheus's text format. See docs/guides/monitoring.md.
@@ -530,7 +530,7 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
    * for await (const event of node.events()) if (event.type === "warning") console.warn(event.message);
    * ```
    */
-  events(options?: EventOptions): AsyncIterableIterator<NodeEvent>;
+  events(options?: EventOptions): AsyncIterableIterator<NodeEvent> & AsyncDisposable;
   /**
    * Transfers leadership if this node leads, lets pending commands finish, settles all other calls, and releases the data
    * directory and the port. It is safe to call more than once.

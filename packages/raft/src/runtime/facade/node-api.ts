@@ -9,6 +9,7 @@
 import "../api/dispose-symbols.js";
 import { RaftError } from "../api/errors.js";
 import { invalid, shown } from "../api/given-options.js";
+import { interruptible } from "../api/interruptible.js";
 import type {
   AbortSignalLike,
   ChangeOptions,
@@ -119,7 +120,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     transferLeadership,
     stepDown: () => node.stepDown(),
     backup: (options) =>
-      backup(node, typeof options === "string" ? { takenAt: options } : converted(node, "backup", options ?? {})),
+      interruptible(backup(node, typeof options === "string" ? { takenAt: options } : converted(node, "backup", options ?? {}))),
     status: () => node.status(),
     metrics: () => metricsOf(node),
     readiness,

@@ -227,7 +227,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   metrics(options?: { readonly groups?: readonly string[] }): string;
   /** Streams the events of the host itself, without those of its groups. */
-  events(): AsyncIterableIterator<NodeEvent>;
+  events(): AsyncIterableIterator<NodeEvent> & AsyncDisposable;
   /**
    * Runs the cleanups of `onReplica`, and waits up to two seconds for them. Then transfers leadership of the groups that this host
    * leads, closes all groups, and releases the data directory and the port. It is safe to call more than once.

@@ -397,6 +397,22 @@ describe("a watch", () => {
     expect(watch).toEqual({ values: [1, 2, 3], end: null });
   });
 
+  it("stops running its query on another host once it is returned during a wait", async () => {
+    let runs = 0;
+    const counted = define({ queries: { ...QUERIES, count: () => Math.min(++runs, 1) } });
+    const world = new Shops({ options: { stateMachine: counted as never } });
+    const watch = counted.watchQuery(world.route("e"), "count");
+    await world.settled(watch.next());
+    const pending = watch.next();
+    await world.pass(100);
+    expect(await Promise.all([watch.return(), pending])).toEqual([{ done: true }, { done: true }]);
+    await world.pass(30_000);
+    const before = runs;
+    await world.settled(world.shop("e").order("anvil"));
+    await world.pass(100);
+    expect(runs).toBe(before);
+  });
+
   it("never passes to a group of the same name while its consumer is busy", async () => {
     const world = new Shops();
     const watch = shop.watchQuery(world.route("e"), "count");

@@ -6,6 +6,7 @@ import { CLIENT_LEASES } from "./client-leases.js";
 import { CLIENT_LOCKS } from "./client-locks.js";
 import { CLIENT_LOGIN } from "./client-login.js";
 import { CLIENT_RECIPES } from "./client-recipes.js";
+import { CLIENT_REFUSALS } from "./client-refusals.js";
 import { CLIENT_SESSIONS } from "./client-sessions.js";
 import { CLIENT_SIMULATION } from "./client-simulation.js";
 import { CLIENT_TRANSPORT } from "./client-transport.js";
@@ -25,6 +26,7 @@ import { FILES } from "./raft-files.js";
 import { FLOW } from "./raft-flow.js";
 import { GROUPS } from "./raft-groups.js";
 import { HEAP } from "./raft-heap.js";
+import { ITERATORS } from "./raft-iterators.js";
 import { LEADERSHIP } from "./raft-leadership.js";
 import { LIVE_HOSTS } from "./raft-live-hosts.js";
 import { LOG } from "./raft-log.js";
@@ -59,6 +61,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_LOCKS,
   ...CLIENT_LOGIN,
   ...CLIENT_RECIPES,
+  ...CLIENT_REFUSALS,
   ...CLIENT_SESSIONS,
   ...CLIENT_SIMULATION,
   ...CLIENT_TRANSPORT,
@@ -79,6 +82,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...GROUPS,
   ...ROUTES,
   ...HEAP,
+  ...ITERATORS,
   ...LEADERSHIP,
   ...LIVE_HOSTS,
   ...LOG,
