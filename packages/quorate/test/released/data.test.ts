@@ -2,7 +2,8 @@
  * Data that released versions wrote must open without loss. `first.json` (0.1.0) and `second.json` (0.2.0) each contain a data
  * directory and its backup, with every file gzipped and base64-encoded. The server was started twice and then killed, and left a
  * snapshot followed by log entries. Both fixtures have the same keys. In the second, one lease is in the snapshot and one is in
- * the log. scripts/release/fixture.mjs writes the same data as the second, in a file named after the version.
+ * the log. scripts/release/fixture.mjs writes the same data as the second, in a file named after the version. A name that also has a commit
+ * was written by the build of exactly that commit.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
