@@ -1,5 +1,5 @@
 /** The reservation service in three processes, under load, through leader kills, a rollback and a deploy with a migration. */
-import { existsSync, readFileSync, renameSync } from "node:fs";
+import { readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type NodeStatus, RaftError } from "@quorate/raft";
@@ -17,10 +17,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { describeError } from "../seats/errors.js";
 
 const EXAMPLE = fileURLToPath(new URL("../dist/seats", import.meta.url));
-/** In the upgrade suite, the service's first release runs on an older Quorate, if that has this form of the example. */
+/** In the upgrade suite, the service's first release runs on an older Quorate. */
 const OLD_EXAMPLES = process.env["OLD_PROGRAM"]?.replace(/packages.quorate.dist.*/, "examples");
-const HAS_OLD_SERVER = OLD_EXAMPLES !== undefined && existsSync(join(OLD_EXAMPLES, "seats/seats.test.ts"));
-const OLD_SERVER = HAS_OLD_SERVER ? join(OLD_EXAMPLES, "dist/seats/server.js") : null;
+const OLD_SERVER = OLD_EXAMPLES === undefined ? null : join(OLD_EXAMPLES, "dist/seats/server.js");
 const NAMES = ["a", "b", "c"];
 const SEATS = 1500;
 /** The load stays within a window of seats that moves with the test's progress, so that customers compete and seats never run out. */

@@ -1,20 +1,7 @@
 // The shell commands of the two levels above `npm test`. They do not depend on the commit or on the time left.
 
-/** The releases that must stay compatible, newest first. */
-const RELEASES = [
-  "b8cfe28e",
-  "e11a3cb6",
-  "319daf6a",
-  "b3ab8898",
-  "d19bacb9",
-  "82cdc214",
-  "68a75614",
-  "fd1625d4",
-  "5c6f2fc",
-  "9c846f3",
-  "da4d1ac",
-  "2f13935",
-];
+/** The releases from which a cluster upgrades without downtime, newest first. */
+const RELEASES = ["2fec43b9"];
 /** The supported versions of Node.js besides 24, on which .ci/run starts the steps. */
 const OLDEST_NODE = "20.19";
 const OTHER_NODES = [OLDEST_NODE, "22", "26"];
@@ -45,7 +32,7 @@ const STATIC_CHECKS = [
 ];
 
 /** These steps often wait for timeouts and elections, and the last one waits the most. */
-const COMPATIBILITY = [suite(`upgrade --from ${RELEASES[0]}`), suite("contract")];
+const COMPATIBILITY = [...RELEASES.map((release) => suite(`upgrade --from ${release}`)), suite("contract")];
 
 /** On GitHub, TEST_SHARD divides the slow tests among several jobs. */
 const SHARD = '--shard "$TEST_SHARD"';
@@ -88,7 +75,6 @@ export const RELEASE = [
   ...COMPATIBILITY,
   PURE_TESTS,
   ...TESTS,
-  ...RELEASES.slice(1).map((release) => suite(`upgrade --from ${release}`)),
   `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
   // The count includes Node's own functions, so its limit holds for one version.
   onNode(OLDEST_NODE, "npm run bench --silent -- calls"),

@@ -44,7 +44,7 @@ function recap({ command, output }) {
 
 /**
  * Returns the closing report, whose last line has the totals. A test that one step skips and another passes has not been skipped:
- * some tests need a program that only their suite provides, or apply only to an upgrade from certain releases.
+ * some tests need a program that only their suite provides.
  * @param {readonly StepResult[]} results @param {{ skipsFail: boolean }} level
  */
 export function summarize(results, { skipsFail }) {

@@ -1,7 +1,7 @@
 /** `status`, `member` and `backup` on running nodes, replicas and hosts. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { defineMachine, loadBackup, openRaftHost, openRaftNode, openReplica, RaftError, type RaftNode } from "@quorate/raft";
+import { defineMachine, loadBackup, openRaftHost, openRaftNode, openReplica, type RaftNode } from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { NodeClient } from "../../src/cli/calls/node-client.js";
@@ -22,7 +22,6 @@ const stateMachine = defineMachine({
 const add = (node: RaftNode<ReturnType<typeof stateMachine>>) => stateMachine.client(node, { timeoutMs: GENEROUS_MS }).add();
 const ODD = "x\u001b[2J\u009b";
 const ODD_ESCAPED = "x\\u001b[2J\\u009b";
-const NOT_EXECUTED = { outcome: "not-executed", retry: "never" } as const;
 const PATIENT = "--timeout-ms 30000";
 const logger = { debug() {}, info() {}, warn() {}, error() {} };
 
@@ -302,7 +301,7 @@ async function setUpReplacement() {
     const output = { print: (line: string) => void lines.push(line), redraw: () => {}, nowMs: () => performance.now() };
     return `${await memberCommand(memberSettings(args, replaceChange(args)), output)} ${lines.join("\n")}`;
   }
-  return { group, replace };
+  return { group, replace, addressOf: setup.addressOf };
 }
 
 type Call = NodeClient["call"];
@@ -354,18 +353,17 @@ test("a learner is replaced in one request, so an interruption cannot leave two"
   expect(group("learning").status()).toMatchObject({ voters: ["a", "b"], learners: [expect.stringMatching(/^[de]$/)] });
 });
 
-test("on a host of release 0.12.0, a rerun with --add adds no second learner after an interruption between the two changes", async () => {
+test("a host of release 0.12.0 is not asked to replace a learner, which it would only remove", async () => {
   const { group, replace } = await setUpReplacement();
-  let isInterrupted = true;
-  interceptCalls("0.12.0", (method, send) =>
-    method === "remove" && isInterrupted ? Promise.reject(new RaftError("aborted", "interrupted", NOT_EXECUTED)) : send(),
-  );
-  expect(await replace("a", "d")).toMatch(/^1 replaced c with d in 1 of 2 local groups\n.*learning: interrupted$/);
-  isInterrupted = false;
-  expect(group("learning").status().learners).toEqual(["c", "d"]);
-  expect(await replace("a", "d")).toBe(
-    "0 replaced c in 1 of 1 local groups (1 already had d, so only the learner c was removed)",
-  );
+  interceptCalls("0.12.0", (_method, send) => send());
+  expect(await replace("a", "d")).toMatch(/^1 replaced c with d in 1 of 2 local groups\n.*learning: .*upgrade it first$/);
+  expect(group("learning").status().learners).toEqual(["c"]);
+});
+
+test("a learner is only removed from a group that already has the new host", async () => {
+  const { group, replace, addressOf } = await setUpReplacement();
+  await group("learning").membership.add({ name: "d", address: addressOf("d") }, { learner: true });
+  expect(await replace("a", "d")).toContain("1 already had d, so only the learner c was removed");
   expect(group("learning").status().learners).toEqual(["d"]);
 });
 

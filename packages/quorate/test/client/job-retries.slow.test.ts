@@ -371,15 +371,6 @@ describe("the history", () => {
       expect(await history()).toEqual([run, "97200#1 succeeded"]);
     },
   );
-
-  test("a retry that a process of release 0.3.0 displaces is reported", async () => {
-    await start(fail, { retries: 1, retryDelayMs: 3 * HOUR * 1000 });
-    await until(3 * HOUR - 1);
-    await store.put(KEY, (JSON.parse(RELEASED) as Record<string, string>)["succeeded"] ?? "");
-    await until(3 * HOUR + 1);
-    expect(await history()).toEqual(["3600#1 failed", "10800#1 succeeded"]);
-    expect(messages()).toContainEqual(expect.stringContaining("is not retried, because app-1 14223 has started a later tick"));
-  });
 });
 
 describe("removeJob", () => {

@@ -43,8 +43,6 @@ console.log("ready");
 
 /** The test starts these with `call <id> <name>`. @type {Record<string, () => Promise<unknown>>} */
 const CALLS = {
-  hasRunJob: async () => "runJob" in store,
-  hasPauseJob: async () => "pauseJob" in store,
   runJob: () => store.runJob("report", { tick: new Date(process.pid), wait: true }),
   jobs: () => store.jobs(),
   jobRuns: () => store.jobRuns("report"),

@@ -24,10 +24,8 @@ const commands = {
   },
 };
 
-test.skipIf(OLD_PROGRAM === undefined)("array moves are logged only once every member can apply them", async ({ skip }) => {
+test.skipIf(OLD_PROGRAM === undefined)("both builds apply each other's array moves", async () => {
   const old = (await import(new URL("../../../raft/dist/index.js", pathToFileURL(OLD_PROGRAM ?? "")).href)) as typeof current;
-  const isVersioned = Object.hasOwn(old.defineMachine?.({ version: 1, initial: { jobs: [] }, commands }) ?? {}, "handle");
-  skip(!isVersioned, "the older release has no versioned machines");
   const cluster = (await freePorts(3)).map((port, index) => ({ name: "abc"[index] as string, address: `127.0.0.1:${port}` }));
   const directories = cluster.map(() => processes.folder());
   async function open(build: typeof current, index: number) {
@@ -66,7 +64,5 @@ test.skipIf(OLD_PROGRAM === undefined)("array moves are logged only once every m
   for (let first = 1000; first < 6000; first += 1000) await add(first, 1000);
   await members.shift()?.node.close();
   await workWithEachLeader();
-  // The release that added moves also added plainCopy.
-  if ("plainCopy" in old) expect(await (await open(old, 0)).client.read(idsOf)).toEqual(idsOf(model));
-  else await expect(open(old, 0)).rejects.toThrow("upgrade Quorate on this member");
+  expect(await (await open(old, 0)).client.read(idsOf)).toEqual(idsOf(model));
 });

@@ -3,27 +3,22 @@
  * versions of the disk and wire formats meet in one cluster. No acknowledged write may be lost, and the whole history must be
  * linearizable.
  *
- * The other tests repeat this with an active alarm and with leases, which the other build may not support, and compare the two
+ * The other tests repeat this with an active alarm and with leases, and compare the two
  * builds' state machines directly.
  *
  * OLD_PROGRAM is the path of the other build's CLI. `npm run suite -- upgrade` builds the parent commit, and sets it.
  */
 import { pathToFileURL } from "node:url";
-import { CLI, freePorts, Processes, until } from "@quorate/test-support";
+import { CLI, Processes, until } from "@quorate/test-support";
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { RemoteChannel } from "../../src/client/transport/http2/remote-channel.js";
-import { Auth } from "../../src/protocol/gen/auth_pb.js";
-import { Cluster } from "../../src/protocol/gen/cluster_pb.js";
-import { KV } from "../../src/protocol/gen/kv_pb.js";
 import { Session } from "../../src/protocol/gen/session_pb.js";
 import { decodePutResponse, encodePutRequest, WireWriter } from "../../src/protocol/index.js";
 import { decode, pathOf } from "../../src/protocol/rpc.js";
 import { decodeCallResults, encodeSessionWrite } from "../../src/protocol/session.js";
-import { GrpcCode } from "../../src/server/index.js";
 import * as store from "../../src/store/index.js";
-import { Caller } from "../server/auth/caller.js";
-import { type Answer, call, frame } from "../server/single.js";
+import { call, frame } from "../server/single.js";
 import { putRequest } from "../store/harness.js";
 import { connect } from "./etcd.js";
 import { History } from "./history.js";
@@ -113,99 +108,67 @@ async function untilAlarmed(client: ReturnType<typeof connect>): Promise<void> {
   });
 }
 
-test.skipIf(OLD === "")(
-  "an alarm survives an upgrade, and members without alarm support do not diverge",
-  { timeout: 600_000 },
-  async () => {
-    const words = ["--snapshot-entries", "20", "--trailing-entries", "5", "--segment-bytes", "1048576"];
-    const servers = await Servers.make(processes, { words });
-    servers.startAll(OLD);
-    await servers.waitForLeader();
-    const clients = servers.endpoints.map((endpoint) => connect([endpoint], 5000));
-    /** Writes enough through every server for several snapshots. Returns the number of accepted writes. */
-    const write = async (round: string): Promise<number> => {
-      let taken = 0;
-      for (let each = 0; each < 60; each += 1) {
-        const client = clients[each % clients.length];
-        taken +=
-          (await client
-            ?.put(`${round}-${each}`)
-            .value(round)
-            .then(
-              () => 1,
-              () => 0,
-            )) ?? 0;
-      }
-      return taken;
-    };
-    const over = async (program: string, name: (typeof servers.names)[number]): Promise<void> => {
-      await servers.kill(name);
-      servers.start(name, program);
-      const isLed = (): boolean => servers.names.every((each) => servers.report(each)?.leader != null);
-      await until(isLed, () => "all to know a leader", 60_000);
-    };
-    const [first = "a", ...rest] = servers.names;
-    await over(CLI, first);
-    expect(await write("before")).toBeGreaterThan(0);
-    await setAlarm(servers.endpoint(first), "ACTIVATE");
-    await write("mixed");
-    for (const name of rest) await over(CLI, name);
-    expect(await write("full")).toBe(0);
-    await setAlarm(servers.endpoint("c"), "DEACTIVATE");
-    await until(
-      async () => (await write("again")) === 60,
-      () => "all writes to be taken again",
-      60_000,
-    );
-    await setAlarm(servers.endpoint("b"), "ACTIVATE");
-    for (const name of servers.names) await over(OLD, name);
-    await write("back");
-    const states = await Promise.all(clients.map(async (client) => await client.getAll().prefix("").strings()));
-    expect(Object.keys(states[0] ?? {}).length).toBeGreaterThan(60);
-    for (const state of states) expect(state).toEqual(states[0]);
-    // The other build has carried the alarm through its own log and snapshots.
-    for (const name of servers.names) await over(CLI, name);
-    expect(await write("forward")).toBe(0);
-    for (const client of clients) await untilAlarmed(client);
-    for (const client of clients) client.close();
-  },
-);
-
-/** Requests a one-hour lease from one member, with a one-second timeout. Returns the status code and text. */
-async function grantLease(endpoint: string): Promise<Pick<Answer, "code" | "text">> {
-  const request = new WireWriter(8);
-  request.int64Field(1, 3600);
-  const port = Number(endpoint.split(":")[1]);
-  const { code, text } = await call(port, "/etcdserverpb.Lease/LeaseGrant", frame(request.finish()), { "grpc-timeout": "1000m" });
-  return { code, text };
-}
-
-test.skipIf(OLD === "")("leases are granted only once all members support them", { timeout: 600_000 }, async () => {
-  const servers = await Servers.make(processes);
+test.skipIf(OLD === "")("an alarm survives an upgrade and a downgrade", { timeout: 600_000 }, async () => {
+  const words = ["--snapshot-entries", "20", "--trailing-entries", "5", "--segment-bytes", "1048576"];
+  const servers = await Servers.make(processes, { words });
   servers.startAll(OLD);
   await servers.waitForLeader();
-  const knewBefore = (await grantLease(servers.endpoint("c"))).code !== GrpcCode.UNIMPLEMENTED;
-  const isGranted = async (): Promise<boolean> => (await grantLease(servers.endpoint("a"))).code === GrpcCode.OK;
-  for (const name of servers.names) {
-    // On a busy machine the client's deadline may come first.
-    const isRefused = async (): Promise<boolean> => /start or upgrade .*c$/.test((await grantLease(servers.endpoint("a"))).text);
-    if (!knewBefore && name !== "a") await until(isRefused, () => "a lease to be refused", 60_000, 200);
+  const clients = servers.endpoints.map((endpoint) => connect([endpoint], 5000));
+  /** Writes enough through every server for several snapshots. Returns the number of accepted writes. */
+  const write = async (round: string): Promise<number> => {
+    let taken = 0;
+    for (let each = 0; each < 60; each += 1) {
+      const client = clients[each % clients.length];
+      taken +=
+        (await client
+          ?.put(`${round}-${each}`)
+          .value(round)
+          .then(
+            () => 1,
+            () => 0,
+          )) ?? 0;
+    }
+    return taken;
+  };
+  const over = async (program: string, name: (typeof servers.names)[number]): Promise<void> => {
     await servers.kill(name);
-    servers.start(name, CLI);
+    servers.start(name, program);
     const isLed = (): boolean => servers.names.every((each) => servers.report(each)?.leader != null);
     await until(isLed, () => "all to know a leader", 60_000);
-  }
-  await until(isGranted, () => "a lease to be granted", 60_000, 200);
+  };
+  const [first = "a", ...rest] = servers.names;
+  await over(CLI, first);
+  expect(await write("before")).toBeGreaterThan(0);
+  await setAlarm(servers.endpoint(first), "ACTIVATE");
+  await write("mixed");
+  for (const name of rest) await over(CLI, name);
+  expect(await write("full")).toBe(0);
+  await setAlarm(servers.endpoint("c"), "DEACTIVATE");
+  await until(
+    async () => (await write("again")) === 60,
+    () => "all writes to be taken again",
+    60_000,
+  );
+  await setAlarm(servers.endpoint("b"), "ACTIVATE");
+  for (const name of servers.names) await over(OLD, name);
+  await write("back");
+  const states = await Promise.all(clients.map(async (client) => await client.getAll().prefix("").strings()));
+  expect(Object.keys(states[0] ?? {}).length).toBeGreaterThan(60);
+  for (const state of states) expect(state).toEqual(states[0]);
+  // The other build has carried the alarm through its own log and snapshots.
+  for (const name of servers.names) await over(CLI, name);
+  expect(await write("forward")).toBe(0);
+  for (const client of clients) await untilAlarmed(client);
+  for (const client of clients) client.close();
 });
 
 test.skipIf(OLD === "")(
   "leases and an active alarm survive an upgrade and a downgrade, and leases expire in a mixed cluster",
   { timeout: 600_000 },
-  async (context) => {
+  async () => {
     const servers = await Servers.make(processes, { words: ["--snapshot-entries", "20", "--trailing-entries", "5"] });
     servers.startAll(OLD);
     await servers.waitForLeader();
-    if ((await grantLease(servers.endpoint("c"))).code === GrpcCode.UNIMPLEMENTED) context.skip("the other build has no leases");
     const clients = servers.endpoints.map((endpoint) => connect([endpoint], 5000));
     const eventually = (what: string, isSo: () => Promise<boolean>): Promise<void> =>
       until(
@@ -310,62 +273,8 @@ test.skipIf(OLD === "")(
   },
 );
 
-test.skipIf(OLD === "")("a build without authentication never serves protected data", { timeout: 600_000 }, async (context) => {
-  if (((await otherStore()).SUPPORTED_FEATURE_VERSION ?? 0) >= store.FeatureVersion.auth) context.skip("it has authentication");
-  const servers = await Servers.make(processes, { words: [] });
-  const callerAt = (name: string): Caller => new Caller(Number(servers.endpoint(name).split(":")[1]));
-  const restart = async (name: string, program: string): Promise<void> => {
-    await servers.kill(name);
-    servers.start(name, program);
-  };
-  const secret = { key: Buffer.from("secret"), serializable: true };
-  const eventually = (outcome: () => Promise<string>) => expect.poll(outcome, { timeout: 60_000, interval: 200 });
-  const { authEnable, userAdd, userGrantRole } = Auth.method;
-  servers.start("a", CLI);
-  servers.start("b", CLI);
-  servers.start("c", OLD);
-  await eventually(() => callerAt("a").outcome(KV.method.put, secret)).toBe("ok");
-  const addRoot = (): Promise<string> => callerAt("a").outcome(userAdd, { name: "root", password: "root's password" });
-  await eventually(addRoot).toContain("start or upgrade c");
-
-  await restart("c", CLI);
-  await eventually(addRoot).toMatch(/^ok$|already exists/);
-  await eventually(() => callerAt("a").outcome(userGrantRole, { user: "root", role: "root" })).toBe("ok");
-  await eventually(() => callerAt("a").outcome(authEnable, {})).toMatch(/^ok$|user name is empty/);
-
-  // A rollback, and then a new member: the old build gets the data in neither case.
-  await restart("c", OLD);
-  await until(
-    () => !servers.isRunning("c"),
-    () => "the old build to refuse the data directory",
-  );
-  expect(() => servers.checkAlive()).toThrow(`format ${store.FeatureVersion.auth}`);
-
-  const [peerPort, clientPort = 0] = await freePorts(2);
-  const peer = `127.0.0.1:${peerPort}`;
-  const addresses = ["--cluster", servers.peerList, "--peer-address", peer, "--client-listen", `127.0.0.1:${clientPort}`];
-  const joiner = processes.node("d", OLD, [
-    "serve",
-    "--name",
-    "d",
-    "--data",
-    `${servers.directory("a")}-d`,
-    "--join",
-    ...addresses,
-  ]);
-  const addJoiner = async (): Promise<string> =>
-    (await callerAt("a").logIn("root")).outcome(Cluster.method.memberAdd, { peerURLs: [`http://${peer}`], isLearner: true });
-  await eventually(() => addJoiner().catch(String)).toMatch(/^ok$|already exists/);
-  await eventually(async () => joiner.errors + joiner.lines.join()).toContain(`format ${store.FeatureVersion.auth}`);
-  const served = await new Caller(clientPort).call(KV.method.range, secret).catch(() => ({ count: 0n }));
-  expect(served.count).toBe(0n);
-});
-
-/** The constant is missing if the build predates feature versions. */
-type OtherStore = Pick<typeof store, "KvMachine"> & { readonly SUPPORTED_FEATURE_VERSION?: number };
-
-async function otherStore(): Promise<OtherStore> {
-  return (await import(new URL("../store/index.js", pathToFileURL(OLD)).href)) as OtherStore;
+async function otherStore(): Promise<typeof store> {
+  return (await import(new URL("../store/index.js", pathToFileURL(OLD)).href)) as typeof store;
 }
 
 function applyAll(machine: store.KvMachine, commands: readonly Uint8Array[]): readonly Uint8Array[] {
@@ -410,10 +319,11 @@ test.skipIf(OLD === "")(
   600_000,
 );
 
-test.skipIf(OLD === "")("the other build refuses a snapshot of a feature version that it does not support", async (context) => {
+test.skipIf(OLD === "")("the other build restores a snapshot only if it supports its feature version", async () => {
   const other = await otherStore();
-  if (other.SUPPORTED_FEATURE_VERSION === store.SUPPORTED_FEATURE_VERSION) context.skip("both builds support the same version");
   const ours = new store.KvMachine();
   applyAll(ours, [store.raiseFeatureVersionCommand(store.SUPPORTED_FEATURE_VERSION)]);
-  expect(() => restoreFrom(new other.KvMachine(), ours)).toThrow(`format ${store.SUPPORTED_FEATURE_VERSION}`);
+  const restore = () => restoreFrom(new other.KvMachine(), ours).featureVersion;
+  if (other.SUPPORTED_FEATURE_VERSION >= store.SUPPORTED_FEATURE_VERSION) expect(restore()).toBe(store.SUPPORTED_FEATURE_VERSION);
+  else expect(restore).toThrow(`format ${store.SUPPORTED_FEATURE_VERSION}`);
 });

@@ -1,9 +1,6 @@
-/** Applies a program's `wrapPorts` hook. */
-import { shown } from "../runtime/api/given-options.js";
 import type { RaftNodeOptions } from "../runtime/api/node-options.js";
 import { overriding } from "../runtime/overriding.js";
-import type { Disk, PeerHello, Ports, Transport, TransportHandler } from "../runtime/ports.js";
-import { PROTOCOL_VERSION } from "../runtime/wire/handshake.js";
+import type { Disk, Ports, Transport, TransportHandler } from "../runtime/ports.js";
 import { warnThrough } from "./log/logger.js";
 import { detachedClock } from "./process/async-context.js";
 
@@ -39,41 +36,27 @@ function applyHook(ports: Ports, { wrapPorts, keepsNoBuffers = false }: Hooks, o
     ports.disk.open(path, mode, (error, file) => done(error, file === null ? null : overriding(file, {})));
   const wrapped = wrapPorts({ ...ports, transport, disk: overriding(ports.disk, { open }) });
 
-  const warned = new Set<string>();
+  let hasChecked = false;
   // Only once a peer is connected is it certain that the program has replaced the transport, and that this matters.
-  const check = (hello: PeerHello): void => {
-    if (usesBuiltIn) return;
-    for (const [subject, warning] of warningsOfReplacement(options, hello)) {
-      if (!warned.has(subject)) warnThrough(options.logger, warning);
-      warned.add(subject);
-    }
+  const check = (): void => {
+    if (usesBuiltIn || hasChecked) return;
+    hasChecked = true;
+    for (const option of ["secret", "tls"] as const)
+      if (options[option] !== undefined)
+        warnThrough(
+          options.logger,
+          `the option ${option} does not protect this node's messages, because wrapPorts replaced the built-in transport: ` +
+            "authenticate and encrypt peer connections in your own transport",
+        );
   };
   return { ...wrapped, transport: observed(wrapped.transport, check) };
 }
 
-function* warningsOfReplacement(options: Options, { name, version }: PeerHello): Iterable<[subject: string, warning: string]> {
-  for (const option of ["secret", "tls"] as const) {
-    if (options[option] === undefined) continue;
-    yield [
-      option,
-      `the option ${option} does not protect this node's messages, because wrapPorts replaced the built-in transport: ` +
-        "authenticate and encrypt peer connections in your own transport",
-    ];
-  }
-  if (version === PROTOCOL_VERSION) return;
-  yield [
-    "version",
-    `the transport from wrapPorts reports protocol version ${shown(version)} for ${name}, but this release uses ` +
-      `${PROTOCOL_VERSION}. A wrong version can block migrations and other features: report the lower of the two members' ` +
-      "PROTOCOL_VERSION, which @quorate/raft/runtime exports",
-  ];
-}
-
 /** Unlike `overriding`, this looks up a method on each call, because a program may replace it later to inject a fault. */
-function observed(transport: Transport, onPeer: (hello: PeerHello) => void): Transport {
+function observed(transport: Transport, onPeer: () => void): Transport {
   const start = (handler: TransportHandler): void => {
     const opened: TransportHandler["opened"] = (peer, channel, hello) => {
-      onPeer(hello);
+      onPeer();
       handler.opened(peer, channel, hello);
     };
     transport.start(overriding(handler, { opened }));

@@ -191,7 +191,7 @@ export interface Hello {
   readonly boot: number;
   /** During bootstrap, the incarnation recorded for each initial member, sorted by name. Empty later. */
   readonly founders: readonly { readonly name: string; readonly incarnation: bigint }[];
-  /** The node's own peer address. Peers before protocol version 8 send neither this nor the following fields. */
+  /** The node's own peer address. Without it and `processId`, a peer cannot be told from a copy of its data directory. */
   readonly address?: string;
   /** The node's failure domain, or "" if it has none. */
   readonly zone?: string;
@@ -201,7 +201,7 @@ export interface Hello {
 
 /** A peer's hello, and the negotiated protocol version. */
 export interface PeerHello extends Hello {
-  /** The lower of the two members' `PROTOCOL_VERSION`. A node uses no feature of a later version with this peer. */
+  /** The lower of the two members' `PROTOCOL_VERSION`. `greet` refuses a version that this release no longer speaks. */
   readonly version: number;
 }
 

@@ -74,10 +74,8 @@ const DRILLS: Record<string, (cluster: DrillCluster, kind: Kind, isOnDisk: boole
       const directory = cluster.directory(name);
       const { start, onDisk } = await raft.inspectDirectory(directory, null, kind === "host" ? "orders" : undefined);
       expect(start.index).toBeGreaterThan(0);
-      if (writer === raft) expect(onDisk).toBe(isOnDisk);
-      // An older release did not record the kind of its state machine.
-      const isExcused = (what: string): boolean => onDisk !== isOnDisk && what.includes("unless the state machine is on disk");
-      expect((await damageIn(directory)).filter((what) => !isExcused(what))).toEqual([]);
+      expect(onDisk).toBe(isOnDisk);
+      expect(await damageIn(directory)).toEqual([]);
     }
     await Promise.all(NAMES.map((name) => cluster.open(name)));
     for (const name of ["c", "b"]) {
@@ -136,8 +134,7 @@ describe.each(SETTINGS)("a %s with its state %s", (kind, where) => {
   const position = SETTINGS.findIndex((setting) => setting[0] === kind && setting[1] === where);
   // The upgrade suite takes a different sample.
   const drills = sampled(Object.entries(DRILLS), writer === raft ? position : position + 1);
-  const isTooOld = kind === "replica" && !("openReplica" in writer);
-  test.skipIf(isTooOld).concurrent.each(drills)("%s", async (_title, drill) => {
+  test.concurrent.each(drills)("%s", async (_title, drill) => {
     const cluster = new DrillCluster(kind, where === "on disk", processes.folder());
     try {
       await cluster.bootstrap(writer);

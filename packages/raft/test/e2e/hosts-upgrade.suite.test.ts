@@ -3,8 +3,6 @@ import { pathToFileURL } from "node:url";
 import * as current from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { LIFECYCLE_SINCE, PLACEMENT_SINCE } from "../../src/runtime/wire/payload.js";
-import { ROUTES_SINCE } from "../../src/runtime/wire/routed-notes.js";
 
 const OLD_PROGRAM = process.env["OLD_PROGRAM"];
 const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };
@@ -37,11 +35,6 @@ async function retrying<T>(call: () => Promise<T>): Promise<T> {
       if (Date.now() > deadline || ((error as current.RaftError).retry ?? "never") === "never") throw error;
     }
   }
-}
-
-async function oldProtocolVersion(): Promise<number> {
-  const runtime = new URL("../../../raft/dist/runtime/index.js", pathToFileURL(OLD_PROGRAM ?? ""));
-  return ((await import(runtime.href)) as { PROTOCOL_VERSION?: number }).PROTOCOL_VERSION ?? 0;
 }
 
 async function setUp() {
@@ -82,9 +75,8 @@ test.skipIf(OLD_PROGRAM === undefined)(
       for (const node of GROUPS.flatMap(replicasOf))
         expect(await retrying(() => node.read((machine) => machine.values()))).toEqual(written);
     }
-    /** Only the new release counts its awake groups, but those include the groups that an older host leads. */
     async function quiesce(): Promise<void> {
-      for (const [id, host] of [...hosts].filter(([name]) => builds.get(name) === current))
+      for (const [id, host] of hosts)
         await until(
           () => /_host_awake_groups\S* 0$/m.test(host.metrics({ groups: [] })),
           () => `the groups on ${id} to quiesce`,
@@ -152,14 +144,13 @@ test.skipIf(OLD_PROGRAM === undefined)(
       expect((await nodeOf("d", foreign)).status().state).not.toBe("running");
       expect(hostOf("d").group("removed")).toBeNull();
     }
-    // A release before 0.12.0 has opened every group.
-    expect(hostOf("d").metrics().includes(`group="${foreign}"`)).toBe((await oldProtocolVersion()) < LIFECYCLE_SINCE);
+    expect(hostOf("d").metrics()).not.toContain(`group="${foreign}"`);
   },
   300_000,
 );
 
-test.runIf(OLD_PROGRAM !== undefined && (await oldProtocolVersion()) === PLACEMENT_SINCE - 1)(
-  "placement is turned on in a cluster of release 0.12.0, after which that release is refused",
+test.skipIf(OLD_PROGRAM === undefined)(
+  "hosts of two releases adopt placement, admit a host of either, and can be rolled back",
   async () => {
     const { old, hosts, open, close } = await setUp();
     const hostOf = (id: string) => present(hosts.get(id), id);
@@ -187,68 +178,41 @@ test.runIf(OLD_PROGRAM !== undefined && (await oldProtocolVersion()) === PLACEME
       await retrying(() => node.propose(Uint8Array.of(7)));
     }
 
-    // The canary runs until it has warned of the other hosts, so it has had the time to mark its directory.
-    await restart("a", current, { placement });
-    await until(
-      () =>
-        hostOf("a")
-          .status()
-          .host.warnings.some((text) => text.endsWith("set placement.replicas to 3 on b, c, d")),
-      () => "the canary to warn that placement has not started",
-    );
-    await hostOf("a").createGroup("by the canary", LONG_TIMEOUT);
-    await restart("a", old);
-    await retrying(() => hostOf("a").removeGroup("by the canary"));
-
-    for (const id of NAMES) await restart(id, current, { placement });
+    for (const id of NAMES) await restart(id, id === "a" || id === "b" ? current : old, { placement });
     await settle();
     await expectWrites();
 
-    for (const id of NAMES) await close(id, false);
-    for (const id of NAMES)
-      await expect(open(id, old)).rejects.toThrow(
-        /has format 3, but this version supports formats up to 2: start it with the version that wrote it/,
-      );
-    for (const id of NAMES) await open(id, current, { placement });
+    for (const [id, build] of [
+      ["e", old],
+      ["f", current],
+    ] as const) {
+      const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+      await open(id, build, { address, join: true, placement });
+      await hostOf("a").membership.add({ name: id, address }, LONG_TIMEOUT);
+    }
     await settle();
-    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
-    await open("e", old, { address, join: true });
-    await hostOf("a").membership.add({ name: "e", address }, { waitFor: "committed" });
-    const refusal = "e runs release 0.12.0 or earlier, which cannot take part in a cluster that has used placement: upgrade e";
-    await until(
-      () => hostOf("a").status().host.warnings.join().includes(refusal),
-      () => `the new host to be refused: ${hostOf("a").status().host.warnings.join("\n")}`,
-    );
-    await restart("e", current, { address, join: true, placement });
-    await hostOf("a").membership.wait(LONG_TIMEOUT);
+    await expectWrites();
+
+    for (const id of ["a", "b"]) await restart(id, old, { placement });
     await settle();
     await expectWrites();
   },
   300_000,
 );
 
-test.skipIf(OLD_PROGRAM === undefined)(
-  "a route works as soon as one voter is upgraded, and otherwise names the hosts to upgrade",
-  async () => {
+test.skipIf(OLD_PROGRAM === undefined).for(["this build", "the other build"])(
+  "a host of %s routes calls to voters of the opposite build",
+  { timeout: 300_000 },
+  async (caller) => {
     const { old, hosts, open, close } = await setUp();
-    await Promise.all(NAMES.map((id) => open(id, id === "d" ? current : old)));
+    const [own, opposite] = caller === "this build" ? [current, old] : [old, current];
+    await Promise.all(NAMES.map((id) => open(id, id === "d" ? own : opposite)));
     const hostOf = (id: string) => present(hosts.get(id), id);
     const node = await hostOf("a").createGroup("acme", { members: ["a", "b", "c"], ...LONG_TIMEOUT });
     const route = hostOf("d").route("acme");
-    if ((await oldProtocolVersion()) < ROUTES_SINCE)
-      await expect(route.propose(Uint8Array.of(9))).rejects.toMatchObject({
-        outcome: "not-executed",
-        message: expect.stringMatching(/(Host [abc]: its release does not support routes: upgrade it.*){3}/) as string,
-      });
-
-    await close("c", true);
-    await open("c", current);
-    await retrying(() => node.transferLeadership({ to: "a" }));
-    await retrying(() => hostOf("d").route("acme").propose(Uint8Array.of(1)));
-    await route.propose(Uint8Array.of(2), LONG_TIMEOUT);
+    for (const value of [1, 2]) await retrying(() => route.propose(Uint8Array.of(value), LONG_TIMEOUT));
     await close("d", true);
-    expect(await node.read((machine) => machine.values())).toEqual([1, 2]);
-    for (const id of ["a", "b"]) expect(hostOf(id).status().host.warnings.join()).not.toContain("cannot be decoded");
+    expect(await retrying(() => node.read((machine) => machine.values()))).toEqual([1, 2]);
+    for (const id of ["a", "b", "c"]) expect(hostOf(id).status().host.warnings.join()).not.toContain("cannot be decoded");
   },
-  300_000,
 );

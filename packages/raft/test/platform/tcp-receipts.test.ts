@@ -4,8 +4,7 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { joinFrames } from "../../src/platform/tcp/frames.js";
 import { encodeReceipt, ReceiptWatch } from "../../src/platform/tcp/receipts.js";
-import { encodeOpening } from "../../src/runtime/wire/handshake.js";
-import { Endpoint, helloOf, RawClient, RawServer, SwallowingProxy } from "./tcp-world.js";
+import { Endpoint, helloOf, RawClient, SwallowingProxy } from "./tcp-world.js";
 
 describe("a monitored connection", () => {
   let silences: number[] = [];
@@ -169,35 +168,15 @@ describe("between nodes", () => {
     expect([a.progressBytes, b.progressBytes > 4000, b.progressBytes < 5000]).toEqual([0, true, true]);
   });
 
-  test("receipts are sent to a peer of version 6, but not of version 5", async () => {
+  test("a receipt counts the bytes since the handshake", async () => {
     const a = await keep(new Endpoint(helloOf("a"))).start();
     const frame = joinFrames([Uint8Array.of(0)])[0] ?? new Uint8Array();
-    const [old, current] = [new RawClient(a.transport.port), new RawClient(a.transport.port)];
-    const lengths: number[] = [];
-    for (const [client, version] of [
-      [old, 5],
-      [current, 6],
-    ] as const) {
-      client.socket.write(encodeOpening("main", helloOf(`v${version}`), { min: 1, max: version }));
-      expect(await client.answer()).toMatchObject({ kind: "accepted", hello: { version } });
-      lengths.push(client.bytes.length);
-      client.socket.write(frame);
-    }
-    await current.until(() => current.bytes.length > (lengths[1] ?? 0));
-    expect(Array.from(current.bytes.subarray(lengths[1]))).toEqual(Array.from(encodeReceipt(frame.length)));
-    expect(old.bytes.length).toBe(lengths[0]);
-    for (const client of [old, current]) client.destroy();
-  });
-
-  test("with a peer that sends no receipts, a few messages with long pauses do not count as silence", async () => {
-    const server = await keep(new RawServer(helloOf("b"))).listen();
-    const a = await keep(new Endpoint(helloOf("a"), { silenceTimeoutMs: 40 })).start();
-    a.transport.setPeers([{ name: "b", address: server.address }]);
-    await a.connected("b");
-    for (let count = 0; count < 12; count += 1) {
-      a.say("b", "vote for me");
-      await new Promise((resolve) => setTimeout(resolve, 15));
-    }
-    expect(a.closings).toEqual([]);
+    const client = new RawClient(a.transport.port);
+    expect(await client.greet(helloOf("b"))).toMatchObject({ kind: "accepted" });
+    const { length } = client.bytes;
+    client.socket.write(frame);
+    await client.until(() => client.bytes.length > length);
+    expect(Array.from(client.bytes.subarray(length))).toEqual(Array.from(encodeReceipt(frame.length)));
+    client.destroy();
   });
 });

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { encodeOpening, encodeRefused, PROTOCOL_VERSIONS } from "../../src/runtime/wire/handshake.js";
+import { encodeOpening, encodeRefused, HandshakeReader } from "../../src/runtime/wire/handshake.js";
 import { bytesOf, flipBit, frame, randomBytes, seededRandom } from "../runtime/wire/bytes.js";
 import { deadline, Endpoint, helloOf, introduce, RawClient, RawServer, textBytes } from "./tcp-world.js";
 
@@ -39,6 +39,12 @@ async function pair(
   return { a, b, stillTalking };
 }
 
+/** The first bytes that a node b of each release sends. */
+const OPENINGS = {
+  "0.12.0": "UVVPUgUADQABACUAAQEBAQEBAQEBAQEBAQEBAQEBAGJiAAAAAAAAAAEAAAAAAAAAANFisME=",
+  "0.13.0": "UVVPUgUADgABACUAAQEBAQEBAQEBAQEBAQEBAQEBAGJiAAAAAAAAAAEAAAAAAAAAAJNosXI=",
+};
+
 describe("other protocol versions", () => {
   test("a caller that supports only newer versions gets a rejection that it can parse", async () => {
     const a = await endpoint("a");
@@ -46,18 +52,50 @@ describe("other protocol versions", () => {
     caller.socket.write(encodeOpening("main", helloOf("b"), { min: 97, max: 99 }));
     expect(await caller.answer()).toEqual({
       kind: "refused",
-      reason: `the caller speaks peer protocol version 97 to 99, but this node speaks ${PROTOCOL_VERSIONS.min} to ${PROTOCOL_VERSIONS.max}: upgrade this node first`,
+      reason: `the caller speaks peer protocol version 97 to 99, but this node speaks 14: upgrade this node first`,
     });
     await caller.ended;
     expect(a.warnings).toEqual([
-      `a connection from 127.0.0.1 was refused: the caller speaks peer protocol version 97 to 99, but this node speaks ${PROTOCOL_VERSIONS.min} to ${PROTOCOL_VERSIONS.max}: upgrade this node first`,
+      `a connection from 127.0.0.1 was refused: the caller speaks peer protocol version 97 to 99, but this node speaks 14: upgrade this node first`,
     ]);
     expect(a.received_).toEqual([]);
   });
 
+  const STEP = "upgrade every member to release 0.13.0 first, or stop all members and upgrade them together";
+
+  test("a caller of release 0.12.0 is refused, and both sides get the upgrade step", async () => {
+    const a = await endpoint("a");
+    const caller = client(a);
+    caller.socket.write(Buffer.from(OPENINGS["0.12.0"], "base64"));
+    const reason = `the caller speaks peer protocol version 5 to 13, but this node speaks 14: ${STEP}`;
+    expect(await caller.answer()).toEqual({ kind: "refused", reason });
+    await caller.ended;
+    expect(a.warnings).toEqual([`a connection from 127.0.0.1 was refused: ${reason}`]);
+  });
+
+  test("a rejection by release 0.12.0 is reported with the upgrade step", async () => {
+    const server = new RawServer(helloOf("b"), () => undefined, encodeRefused("upgrade this node first", { min: 5, max: 13 }));
+    things.push(server);
+    await server.listen();
+    const a = await endpoint("a");
+    a.transport.setPeers([{ name: "b", address: server.address }]);
+    await a.until("a refusal", () => a.closings.length > 0);
+    expect(a.warnings[0]).toContain(`it speaks peer protocol version 5 to 13, but this node speaks 14: ${STEP}`);
+  });
+
+  test("a caller of release 0.13.0 opens in the layout of version 5, and is accepted once it has repeated its opening", async () => {
+    const a = await endpoint("a");
+    const caller = client(a);
+    caller.socket.write(Buffer.from(OPENINGS["0.13.0"], "base64"));
+    await caller.until(() => caller.bytes.length >= 16);
+    expect(new HandshakeReader().push(caller.take())).toMatchObject({ kind: 5, versions: { min: 14, max: 14 } });
+    expect(await caller.greet(helloOf("b"))).toMatchObject({ kind: "accepted", hello: { name: "a", version: 14 } });
+    expect(a.warnings).toEqual([]);
+  });
+
   test("a rejection by a newer peer is reported unchanged", async () => {
-    const words = "the caller speaks peer protocol version 1, but this node speaks 7 to 9: upgrade the caller first";
-    const server = new RawServer(helloOf("b"), () => undefined, encodeRefused(words, { min: 7, max: 9 }));
+    const words = "the caller speaks peer protocol version 14, but this node speaks 97 to 99: upgrade the caller first";
+    const server = new RawServer(helloOf("b"), () => undefined, encodeRefused(words, { min: 97, max: 99 }));
     things.push(server);
     await server.listen();
     const a = await endpoint("a");
@@ -208,8 +246,8 @@ describe("a dialed address that misbehaves", () => {
     expect(a.closings[0]?.reason).toMatch(/closed the connection|reset/);
   });
 
-  test("sends data on a one-way connection", async () => {
-    const server = new RawServer(helloOf("b"), (_, socket) => socket.write("what?"));
+  test("sends data that is no receipt", async () => {
+    const server = new RawServer(helloOf("b"), (_, socket) => socket.write("what is this?"));
     things.push(server);
     await server.listen();
     const a = await endpoint("a");
@@ -219,7 +257,7 @@ describe("a dialed address that misbehaves", () => {
     await a.until("the end", () => a.closings.length > 0);
     expect(a.closings[0]).toEqual({
       link: "b main",
-      reason: "it sent unexpected data on a one-way connection",
+      reason: expect.stringContaining("it acknowledged"),
       refused: false,
     });
   });

@@ -165,7 +165,7 @@ describe("send queue limits", () => {
       for (const payload of decoder.push(chunk)) seen.push(new DataView(payload.buffer).getUint32(0));
     });
     const main = 1024 * 1024;
-    const a = await endpoint("a", { maxQueueBytes: { main, bulk: main }, silenceTimeoutMs: 600_000 });
+    const a = await endpoint("a", { maxQueueBytes: { main, bulk: main }, receiptTimeoutMs: 600_000 });
     a.transport.setPeers([{ name: "b", address: server.address }]);
     await a.connected("b");
     const socket = await server.connection(0);
@@ -243,54 +243,6 @@ describe("reconnecting", () => {
     await a.connected("b");
   });
 
-  test("a peer that never responds is redialed, because the connection may be dead", async () => {
-    const server = await rawServer(helloOf("b"));
-    const a = await endpoint("a", { silenceTimeoutMs: 200 });
-    a.transport.setPeers([{ name: "b", address: server.address }]);
-    await a.connected("b");
-    while (a.closings.length < 2) {
-      a.say("b", "are you there?");
-      await turn();
-    }
-    expect(a.closings.map((each) => each.link).sort()).toEqual(["b bulk", "b main"]);
-    expect(a.closings[0]?.reason).toMatch(/^b has not responded to messages for \d+ ms$/);
-    await server.connection(1);
-    await a.connected("b");
-  });
-
-  test("responsive and idle peers are not redialed", async () => {
-    const [a, b] = [await endpoint("a", { silenceTimeoutMs: 30 }), await endpoint("b", { silenceTimeoutMs: 30 })];
-    introduce(a, b);
-    await Promise.all([a.connected("b"), b.connected("a")]);
-    b.onReceived = () => b.say("a", "yes");
-    const until = performance.now() + 150;
-    while (performance.now() < until) {
-      const before = a.received_.length;
-      a.say("b", "there?");
-      await a.until("an answer", () => a.received_.length > before);
-    }
-    // A few unanswered messages mean nothing, however long the silence is.
-    b.onReceived = null;
-    for (let count = 0; count < 8; count += 1) a.say("b", "news");
-    await new Promise((resolve) => setTimeout(resolve, 60));
-    expect([...a.closings, ...b.closings]).toEqual([]);
-  });
-
-  test("a responsive peer that is dialed by address is recognized by its name, and not redialed", async () => {
-    const [a, b] = [await endpoint("a", { silenceTimeoutMs: 30 }), await endpoint("b")];
-    a.transport.setPeers([{ name: b.address, address: b.address }]);
-    b.transport.setPeers([{ name: "a", address: a.address }]);
-    await Promise.all([a.connected(b.address), b.connected("a")]);
-    b.onReceived = () => b.say("a", "yes");
-    const until = performance.now() + 150;
-    while (performance.now() < until) {
-      const before = a.received_.length;
-      a.say(b.address, "there?");
-      await a.until("an answer", () => a.received_.length > before || a.closings.length > 0);
-    }
-    expect(a.closings).toEqual([]);
-  });
-
   test("a restarted peer is redialed at once", async () => {
     const server = await rawServer(helloOf("b", 1));
     const a = await endpoint("a");
@@ -313,14 +265,7 @@ describe("reconnecting", () => {
     expect(await second.greet(helloOf("b", 2))).toMatchObject({ kind: "accepted" });
     await first.ended;
     expect([second.socket.destroyed, bulk.socket.destroyed]).toEqual([false, false]);
-    // An older process does not replace a newer one.
-    const stale = new RawClient(a.transport.port);
-    expect(await stale.greet(helloOf("b"))).toMatchObject({
-      kind: "refused",
-      reason: "b has since restarted: boot 2 is already connected, and this connection is from boot 1",
-    });
-    expect(second.socket.destroyed).toBe(false);
-    for (const each of [second, bulk, stale]) each.destroy();
+    for (const each of [second, bulk]) each.destroy();
   });
 });
 

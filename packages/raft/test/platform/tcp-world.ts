@@ -186,14 +186,21 @@ export class RawClient {
     return this.#bytes;
   }
 
+  /** Returns the bytes that have arrived, and forgets them. */
+  take(): Uint8Array {
+    const bytes = this.#bytes;
+    this.#bytes = Buffer.alloc(0);
+    return bytes;
+  }
+
   async connected(): Promise<this> {
     if (this.socket.connecting) await deadline("a connection", once(this.socket, "connect"));
     return this;
   }
 
-  /** Says hello in protocol version 7, which needs only one opening, and waits for the response. */
+  /** Says hello, and waits for the response. */
   async greet(hello: Hello, channel: Channel = "main"): Promise<Answer> {
-    this.socket.write(encodeOpening(channel, hello, { min: PROTOCOL_VERSIONS.min, max: 7 }));
+    this.socket.write(encodeOpening(channel, hello));
     return await this.answer();
   }
 

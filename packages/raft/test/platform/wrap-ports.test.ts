@@ -6,8 +6,7 @@ import { freePorts, GENEROUS_MS } from "@quorate/test-support";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type OpenExtras, openRaftNode, type RaftNodeOptions } from "../../src/index.js";
 import { createTransport } from "../../src/platform/index.js";
-import { type Ports, PROTOCOL_VERSION } from "../../src/runtime/index.js";
-import { overriding } from "../../src/runtime/overriding.js";
+import type { Ports } from "../../src/runtime/index.js";
 import { Tally } from "../runtime/virtual-nodes.js";
 
 const COMMAND_BYTES = 100_000;
@@ -77,27 +76,14 @@ test("the ports, the files and the handler can be spread, and a wrapper that sta
   expect(await replicate(wrap, { secret })).toEqual([]);
 });
 
-/** Replaces the transport with an unprotected one that reports this version. */
-function replacing(version: number): Wrap {
-  return (ports, address) => {
-    const own = createTransport({}, address);
-    const start: typeof own.start = (handler) =>
-      own.start({ ...handler, opened: (peer, channel, hello) => handler.opened(peer, channel, { ...hello, version }) });
-    return { ...ports, transport: overriding(own, { start }) };
-  };
-}
+/** Replaces the transport with an unprotected one. */
+const replacing: Wrap = (ports, address) => ({ ...ports, transport: createTransport({}, address) });
 
 test("each node warns once that a replaced transport ignores the secret", async () => {
   const warning = expect.stringContaining("the option secret does not protect");
-  expect(await replicate(replacing(PROTOCOL_VERSION), { secret })).toEqual([warning, warning]);
+  expect(await replicate(replacing, { secret })).toEqual([warning, warning]);
 });
 
 test("a node without peers does not warn about its transport", async () => {
-  expect(await replicate(replacing(1), { secret }, {}, 1)).toEqual([]);
-});
-
-test.each([1, 8, PROTOCOL_VERSION + 1])("the logger hears of a transport that reports protocol version %i", async (version) => {
-  const logger = { info() {}, warn: vi.fn<(line: string) => void>(), error() {} };
-  expect(await replicate(replacing(version), { logger })).toEqual([]);
-  expect(logger.warn).toHaveBeenCalledWith(expect.stringContaining(`reports protocol version ${version} for n1`));
+  expect(await replicate(replacing, { secret }, {}, 1)).toEqual([]);
 });

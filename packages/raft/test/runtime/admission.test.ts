@@ -90,14 +90,9 @@ test("after any samples, at least one command may be in flight", () => {
   fc.assert(property, { seed: 1, examples: [[[], 0, false]] });
 });
 
-test.each([11, 12])("the cost of running a command is shared only in protocol 12 (peer: %i)", (version) => {
+test("a leader sends the cost of running a command once, and a follower adopts only its leader's", () => {
   const send = vi.fn<() => void>();
-  const peers = {
-    send,
-    helloOf: () => ({ version }),
-    connectionTo: () => "b",
-    speaks: (_: string, since: number) => version >= since,
-  };
+  const peers = { send, connectionTo: () => "b" };
   const [raft, run, cost] = [{ role: "follower", leaderId: "c" }, new CostEstimate(), { mean: 8000, proven: 7000 }];
   const notes = new RunCostNotes({ number: 0, hostProcess: { peers } } as never, raft as never, run);
   notes.received("c", cost);
@@ -105,10 +100,10 @@ test.each([11, 12])("the cost of running a command is shared only in protocol 12
   Object.assign(raft, { role: "leader", leaderId: "a" });
   notes.sending("b");
   notes.sending("b");
-  expect(send).toHaveBeenCalledTimes(version === 12 ? 1 : 0);
+  expect(send).toHaveBeenCalledTimes(1);
   Object.assign(raft, { role: "follower", leaderId: "b" });
   notes.sending("b");
-  expect(run.cost).toBe(version === 12 ? cost : ZERO_COST);
+  expect(run.cost).toBe(cost);
 });
 
 test("a flush in every second batch counts as a fixed cost", () => {

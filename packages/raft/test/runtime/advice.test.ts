@@ -1,4 +1,5 @@
 /** What members say about mistakes in startup and membership. The `drills` suite follows the same advice on real nodes. */
+
 import { describe, expect, test } from "vitest";
 import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange, submitRead, submitTransfer } from "../../src/runtime/group/requests.js";
@@ -8,6 +9,7 @@ import { adviceOnForeign } from "../../src/runtime/process/foreign-directory.js"
 import { readIdentity } from "../../src/runtime/process/identity.js";
 import { ProcessResources } from "../../src/runtime/process/process-resources.js";
 import { call, perform, runTask, type Task } from "../../src/runtime/task.js";
+import { PROTOCOL_VERSION } from "../../src/runtime/wire/handshake.js";
 import { type Tally, VirtualNodes } from "./virtual-nodes.js";
 
 type Options = Partial<RaftNodeOptions<Tally>>;
@@ -117,7 +119,13 @@ test("a follower that lacks the entry that admitted a node does not call it a fo
   cluster.kill("d");
   cluster.change({ addLearners: [at("d")] });
   const { host } = cluster.node("b");
-  const hello = { ...cluster.process("b").transportEvents.hello(), name: "d", incarnation: 4n, founders: [], version: 12 };
+  const hello = {
+    ...cluster.process("b").transportEvents.hello(),
+    name: "d",
+    incarnation: 4n,
+    founders: [],
+    version: PROTOCOL_VERSION,
+  };
   cluster.process("b").transportEvents.opened("d:7000", "main", hello);
   const { index } = host.status().configuration;
   host.membership?.recordPastMembership("d#0000000000000004", true, index + 1);

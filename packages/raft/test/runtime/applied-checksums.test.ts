@@ -1,8 +1,10 @@
 /** Members compare checksums of their applied entries block by block, and report where two logs first differ. */
+
 import { describe, expect, test } from "vitest";
 import type { Entry } from "../../src/core/index.js";
 import { AppliedChecksums, BLOCK_ENTRIES } from "../../src/runtime/group/divergence/applied-checksums.js";
 import type { ProcessResources } from "../../src/runtime/process/process-resources.js";
+import { PROTOCOL_VERSION } from "../../src/runtime/wire/handshake.js";
 import { decodePayload, encodeNote } from "../../src/runtime/wire/payload.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { VirtualCluster } from "./log/virtual-cluster.js";
@@ -66,7 +68,7 @@ test("a leader reports once where a follower first diverges, and does not report
   const differences = (): unknown[] => (cluster.events.get(leader) ?? []).filter(({ type }) => type === "appliedDiffers");
   expect(differences()).toEqual([]);
   const hostProcess = cluster.nodes.get(leader)?.host.hostProcess as ProcessResources;
-  const hello = { clusterId: new Uint8Array(16), name: "x", incarnation: 1n, boot: 1, founders: [], version: 5 };
+  const hello = { clusterId: new Uint8Array(16), name: "x", incarnation: 1n, boot: 1, founders: [], version: PROTOCOL_VERSION };
   for (const checksum of [1, 2])
     hostProcess.transportEvents.received(
       hello,

@@ -7,9 +7,6 @@ import type { WantedChange } from "../../src/runtime/group/membership/membership
 import { submitChange, submitTransfer } from "../../src/runtime/group/requests.js";
 import { openClientSession } from "../../src/runtime/group/sessions/client-session.js";
 import { type CommittedEntry, type Divergence, type RaftNodeOptions, withChecksums } from "../../src/runtime/index.js";
-import { Peers } from "../../src/runtime/process/peers.js";
-import { decodePayload } from "../../src/runtime/wire/payload.js";
-import { Endpoint } from "../../src/sim/ports/virtual-endpoint.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 const NAMES = ["a", "b", "c"];
@@ -220,24 +217,6 @@ describe("no false alarm", () => {
     cluster.write(300);
     cluster.expectEverywhere([]);
     cluster.expectNoAlarm();
-  });
-
-  test.each(["a", "c"])("a member of an earlier release is sent none of the new divergence messages (%s leads)", (leader) => {
-    const hello = Reflect.get<Endpoint<unknown>, "hello">(Endpoint.prototype, "hello");
-    vi.spyOn(Endpoint.prototype, "hello").mockImplementation(function (this: Endpoint<unknown>) {
-      const own = hello.call(this);
-      return own?.name === "c" ? { ...own, version: 7 } : own;
-    });
-    const send = vi.spyOn(Peers.prototype, "send");
-    const cluster = new Cluster();
-    cluster.transferTo(leader);
-    cluster.write(300);
-    const kinds = send.mock.calls
-      .filter(([to]) => to === "c")
-      .map(([, bytes]): unknown => Reflect.get(decodePayload(bytes), "kind"));
-    expect(kinds).toContain("message");
-    expect(kinds).not.toContain("results");
-    expect(kinds).not.toContain("mismatches");
   });
 });
 

@@ -1,12 +1,14 @@
 /** Which node a leader admits as a member that was added by name before it had ever connected. */
+
 import { expect, test } from "vitest";
 import { type Configuration, encodeConfiguration, type MembershipChange, type Raft } from "../../src/core/index.js";
 import { MembershipWork, placeholderId } from "../../src/runtime/group/membership/membership.js";
 import { Timers } from "../../src/runtime/timers.js";
+import { PROTOCOL_VERSION } from "../../src/runtime/wire/handshake.js";
 import { becomeLeader, settle, startCore } from "../core/one-core.js";
 import { StillClock } from "./log/log-harness.js";
 
-const HELLO = { clusterId: new Uint8Array(16), name: "c", boot: 1, founders: [], version: 12 };
+const HELLO = { clusterId: new Uint8Array(16), name: "c", boot: 1, founders: [], version: PROTOCOL_VERSION };
 const record = (id: string, name: string) => ({ id, name, address: `${name}:7000` });
 const membersChange = (part: Partial<Extract<MembershipChange, { kind: "members" }>>): MembershipChange => ({
   kind: "members",

@@ -2,9 +2,11 @@
  * Followers detect a leader's exit from its broken connections, but one follower that cannot dial a live leader does not depose
  * it.
  */
+
 import { describe, expect, test } from "vitest";
 import { type Entry, encodeConfiguration, NO_CONFIGURATION } from "../../src/core/index.js";
 import { memberId } from "../../src/runtime/member-id.js";
+import { PROTOCOL_VERSION } from "../../src/runtime/wire/handshake.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeHarness } from "./node-harness.js";
 import { VirtualNodes } from "./virtual-nodes.js";
@@ -97,7 +99,10 @@ test("a leader that restarted while it was not a member is not treated as having
   const { clusterId, incarnation } = harness.handler.hello();
   const incarnationOf = (name: string): bigint => (name === "a" ? incarnation : BigInt(name.charCodeAt(0)));
   const shakesHands = (boot: number): unknown =>
-    harness.handler.greet({ clusterId, name: "c", incarnation: incarnationOf("c"), boot, founders: [], version: 5 }, "accepted");
+    harness.handler.greet(
+      { clusterId, name: "c", incarnation: incarnationOf("c"), boot, founders: [], version: PROTOCOL_VERSION },
+      "accepted",
+    );
   const appends = (from: string, term: number, index: number, prevLogTerm: number, names: readonly string[]): void => {
     const members = names.map((name) => ({ id: memberId(name, incarnationOf(name)), name, address: `${name}:1` }));
     const voters = members.map(({ id }) => id);

@@ -2,6 +2,7 @@
  * Member identity. A member is a name and an incarnation of its data directory, so bootstrap, the protocol and the network all
  * treat a node that lost its disk as a different member (dissertation section 3.8; rule: a removed member returns as a new one).
  */
+
 import { describe, expect, test } from "vitest";
 import type { Heartbeat } from "../../src/core/index.js";
 import { checkNodeOptions } from "../../src/runtime/api/options.js";
@@ -10,6 +11,7 @@ import { memberId, memberName } from "../../src/runtime/member-id.js";
 import type { PeerHello, Transport } from "../../src/runtime/ports.js";
 import { Peers } from "../../src/runtime/process/peers.js";
 import { bootstrapConfiguration, StaticBootstrap } from "../../src/runtime/process/static-bootstrap.js";
+import { PROTOCOL_VERSION } from "../../src/runtime/wire/handshake.js";
 import { STOPPED_CLOCK } from "../sim/crash-points/run-sync.js";
 import { Tally } from "./virtual-nodes.js";
 
@@ -94,7 +96,7 @@ describe("the network", () => {
   const heartbeat: Heartbeat = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false };
 
   function hello(name: string, incarnation: bigint): PeerHello {
-    return { clusterId: new Uint8Array(16), name, incarnation, boot: 1, founders: [], version: 5 };
+    return { clusterId: new Uint8Array(16), name, incarnation, boot: 1, founders: [], version: PROTOCOL_VERSION };
   }
 
   /** The peers of node a. `sent` receives the recipient of each message. */

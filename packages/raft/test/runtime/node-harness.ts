@@ -2,6 +2,7 @@
  * A test harness for one complete node. The driver, log, snapshots and bootstrap are real, the disk is in memory, and the test
  * advances the clock and acts as the peers. Nothing runs between two statements of a test.
  */
+
 import type { Message } from "../../src/core/index.js";
 import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
@@ -21,6 +22,7 @@ import {
   type Transport,
   type TransportHandler,
 } from "../../src/runtime/index.js";
+import { PROTOCOL_VERSION } from "../../src/runtime/wire/handshake.js";
 import { encodeMessage } from "../../src/runtime/wire/messages.js";
 import { decodePayload, encodeNote } from "../../src/runtime/wire/payload.js";
 import type { BytesDisk } from "./log/bytes-disk.js";
@@ -266,7 +268,7 @@ export class NodeHarness {
 
   #hello(name: string): PeerHello {
     const { clusterId } = this.handler.hello();
-    return { clusterId, name, incarnation: BigInt(name.charCodeAt(0)), boot: 1, founders: [], version: 5 };
+    return { clusterId, name, incarnation: BigInt(name.charCodeAt(0)), boot: 1, founders: [], version: PROTOCOL_VERSION };
   }
 
   /** Delivers a peer's message without running a turn. */

@@ -2,12 +2,14 @@
  * Nodes that are not yet members, or no longer members: their admission, responses and removal notices (dissertation section
  * 4.1).
  */
+
 import { beforeEach, describe, expect, test } from "vitest";
 import { encodeConfiguration } from "../../src/core/index.js";
 import { isPlaceholder } from "../../src/core/membership/configuration.js";
 import { submitChange } from "../../src/runtime/group/requests.js";
 import type { MembershipProgress, PeerHello } from "../../src/runtime/index.js";
 import { memberId, memberName } from "../../src/runtime/member-id.js";
+import { PROTOCOL_VERSION } from "../../src/runtime/wire/handshake.js";
 import { encodeNote } from "../../src/runtime/wire/payload.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeHarness } from "./node-harness.js";
@@ -19,8 +21,22 @@ beforeEach(() => {
 });
 
 function hello(name: string, incarnation: bigint): PeerHello {
-  return { clusterId: harness.handler.hello().clusterId, name, incarnation, boot: 1, founders: [], version: 5 };
+  return { clusterId: harness.handler.hello().clusterId, name, incarnation, boot: 1, founders: [], version: PROTOCOL_VERSION };
 }
+
+test.each([13, undefined])("a peer is refused with the upgrade step if a custom transport reports the version %s", (version) => {
+  const peer = hello("d", 4n);
+  expect(harness.handler.greet(peer, "accepted")).toBeNull();
+  expect(harness.handler.greet({ ...peer, version: version as number }, "accepted")).toContain(
+    `version ${version} for d, but this node needs 14 or later: upgrade every member to release 0.13.0 first`,
+  );
+});
+
+test("a peer speaks a protocol version only while it is connected", () => {
+  const { peers } = harness.host.hostProcess;
+  expect([PROTOCOL_VERSION, PROTOCOL_VERSION + 1].map((version) => peers.speaks("b", version))).toEqual([true, false]);
+  expect(peers.speaks("d", PROTOCOL_VERSION)).toBe(false);
+});
 
 /** Runs a membership change as far as it can proceed without help from other nodes. */
 function change(
@@ -138,7 +154,7 @@ test("an initial member that has moved is dialed back, even if it connected befo
       name,
       incarnation: BigInt(name.charCodeAt(0)),
       founders: [],
-      version: 5,
+      version: PROTOCOL_VERSION,
     }),
   ) as [PeerHello, PeerHello];
   hearsAt(bootstrapping, c, encodeNote(0, { kind: "address", address: "c:2" }));
@@ -161,7 +177,7 @@ test("an initial member that lost its disk causes a warning, but a node that joi
     name: "b",
     incarnation,
     founders: isInitialMember ? [{ name: "b", incarnation }] : [],
-    version: 5,
+    version: PROTOCOL_VERSION,
   });
   hearsAt(bootstrapping, b(1n, true), encodeNote(0, { kind: "founding", notice: { records: [], founded: false } }));
   hearsAt(bootstrapping, b(2n, false), encodeNote(0, { kind: "founding", notice: { records: [], founded: false } }));
@@ -179,7 +195,7 @@ test("a member that has moved is dialed at its new address indefinitely, because
     incarnation: 99n,
     boot,
     founders: [],
-    version: 5,
+    version: PROTOCOL_VERSION,
   });
   const dialTargets = (name: string): readonly string[] =>
     three.transport.peers.filter((peer) => peer.name.startsWith(name)).map(({ address }) => address);

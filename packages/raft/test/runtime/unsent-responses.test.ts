@@ -1,8 +1,10 @@
 /** The queue of responses that could not be sent. sim/known-outcomes.test.ts tests it on complete nodes. */
+
 import { expect, test } from "vitest";
 import type { Message } from "../../src/core/message.js";
 import { UnsentResponses } from "../../src/runtime/group/peers/unsent-responses.js";
 import type { PeerHello } from "../../src/runtime/ports.js";
+import { PROTOCOL_VERSION } from "../../src/runtime/wire/handshake.js";
 
 const HELLO: PeerHello = {
   clusterId: new Uint8Array(16),
@@ -11,7 +13,7 @@ const HELLO: PeerHello = {
   boot: 1,
   founders: [],
   processId: 1n,
-  version: 12,
+  version: PROTOCOL_VERSION,
 };
 const HEARTBEAT: Message = { type: "Heartbeat", term: 1, leaderCommit: 9, readRound: 0, leases: false };
 const response = (requestId: number): Message => ({

@@ -282,7 +282,7 @@ test("a follower reports its applied index with its next response, not in a sepa
   expect(harness.values).toHaveLength(BLOCK_ENTRIES);
   expect(harness.transport.kinds).toEqual(["AppendEntriesResponse"]);
   harness.hears("b", { type: "Heartbeat", term: 1, leaderCommit: BLOCK_ENTRIES, readRound: 0, leases: false });
-  expect(harness.transport.kinds).toEqual(["AppendEntriesResponse", "appliedBlock", "HeartbeatResponse"]);
+  expect(harness.transport.kinds).toEqual(["AppendEntriesResponse", "results", "appliedBlock", "HeartbeatResponse"]);
   harness.close();
 });
 

@@ -51,8 +51,6 @@ export class GroupReplacement {
   readonly #node: NodeClient;
   /** The new host of the latest attempt. */
   #chosen: NewHost | undefined;
-  /** The new learner, if it was added in a change of its own. */
-  #added: NewHost | undefined;
   /** The node's error for the latest request. */
   #error: Pick<RaftError, "code" | "reason"> | null = null;
 
@@ -94,13 +92,14 @@ export class GroupReplacement {
     return null;
   }
 
-  async #replace({ status: { members, configuration }, replacesLearners }: Description): Promise<Outcome | null> {
+  async #replace({ status: { members, configuration }, replacesLearners }: Description): Promise<Outcome> {
     const { old, given, lost } = this.#evacuation;
     const leaving = members.find(({ name }) => name === old);
     if (leaving === undefined) return { kind: "changed", how: "meanwhile" };
-    // A host of release 0.12.0 or earlier needs two changes for a learner. Between them, the new learner looks like any other.
-    const takesTwoChanges = !leaving.voter && replacesLearners !== true;
-    const chosen = given ?? this.#added ?? this.#spares.take([...members.map(({ name }) => name), ...lost]);
+    // Such a host would remove the learner without adding the new one.
+    if (!leaving.voter && replacesLearners !== true)
+      return notChanged("this host runs release 0.12.0 or earlier, which cannot replace a learner: upgrade it first");
+    const chosen = given ?? this.#spares.take([...members.map(({ name }) => name), ...lost]);
     if (chosen === undefined)
       return notChanged(
         `every host that is up is already a member: start or add a host and repeat the command, or accept one replica fewer with quorate member remove ${old} --group NAME`,
@@ -119,11 +118,7 @@ export class GroupReplacement {
     if (leaving.voter) await this.#request({ kind: "replace", remove: [old], add: [chosen] }, planned);
     else if (coming !== undefined) {
       await this.#request(removal, planned);
-      if (this.#added === undefined) return { kind: "changed", how: "removed" };
-    } else if (takesTwoChanges) {
-      await this.#request({ kind: "add", members: [chosen], learner: true }, planned);
-      this.#added = chosen;
-      return null;
+      return { kind: "changed", how: "removed" };
     } else await this.#request(removal, { ...planned, newLearner: chosen });
     return { kind: "changed", how: "moved", to };
   }

@@ -45,11 +45,6 @@ export class JobReports {
           record,
           `never recorded its end${retryNote(record)}: its process (${record.runner}) died or lost its lease`,
         );
-      case "superseded":
-        return this.#warnAbout(
-          record,
-          `is not retried, because ${report.by.runner} has started a later tick: upgrade Quorate in that process`,
-        );
       case "blocked":
         return this.#delayed(
           report.tick,

@@ -84,8 +84,7 @@ export type Action =
 
 export type Report =
   | { readonly type: "blocked" | "waiting" | "ahead" | "ranEarly"; readonly tick: number; readonly record: JobRecord }
-  | { readonly type: "dead"; readonly record: JobRecord }
-  | { readonly type: "superseded"; readonly record: JobRecord; readonly by: JobRecord };
+  | { readonly type: "dead"; readonly record: JobRecord };
 
 export interface Decision {
   readonly state: SchedulerState;
@@ -127,12 +126,7 @@ function isOutdated({ job, state: { next }, last, pause, readAt, now: { wallMs }
 
 function followLastRun({ state, last, now, reports }: Step): void {
   const { seen } = state;
-  if (seen !== null && last !== null) {
-    if (seen.is === last.is && runIdOf(seen.record) === runIdOf(last.record)) return;
-    // Release 0.3.0 does not know about retries, and writes no attempt.
-    if (seen.record.retryAt !== undefined && last.record.attempt === undefined && last.record.tick > seen.record.tick)
-      reports.push({ type: "superseded", record: seen.record, by: last.record });
-  }
+  if (seen !== null && seen.is === last?.is && runIdOf(seen.record) === runIdOf(last.record)) return;
   if (last?.is === "dead") reports.push({ type: "dead", record: last.record });
   state.seen = last && { ...last, retryBy: now.monotonicMs + msUntilRetry(last.record, now.wallMs) };
 }

@@ -22,7 +22,7 @@ export class ControlClient {
   /** The latest known values. They are kept while no process runs the member. */
   status: NodeStatus | null = null;
   clientAddress: string | null = null;
-  ownerOptions: Report["options"];
+  ownerOptions: Report["options"] | undefined;
   readiness: Readiness;
   readonly started: Promise<NodeStatus>;
   readonly ready: Promise<void>;

@@ -32,8 +32,8 @@ export interface Report {
   readonly readiness: Readiness;
   readonly clientAddress: string | null;
   readonly failure: string | null;
-  /** Of the owner's member options. Release 0.3.0 does not send them. */
-  readonly options?: OptionDigests;
+  /** Of the owner's member options. */
+  readonly options: OptionDigests;
 }
 
 export function encodeJson(message: ControlRequest): Uint8Array {

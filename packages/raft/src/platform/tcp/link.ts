@@ -14,7 +14,6 @@ import {
   type Envelope,
   encodeOpening,
   HandshakeReader,
-  isRepeatRequest,
 } from "../../runtime/wire/handshake.js";
 import { HANDSHAKE_CUT, NO_TLS } from "../tls/error-texts.js";
 import type { PeerSecurity } from "../tls/peer-security.js";
@@ -22,7 +21,7 @@ import { connectionErrorText, isRefusal, parseAddress } from "./address.js";
 import { dial } from "./dial.js";
 import { joinFrames } from "./frames.js";
 import type { TcpContext } from "./options.js";
-import { RECEIPTS_SINCE_VERSION, ReceiptWatch } from "./receipts.js";
+import { ReceiptWatch } from "./receipts.js";
 
 /** A connection attempt that takes longer than this suggests a lost packet or a distant peer. */
 const QUICK_CONNECT_MS = 20;
@@ -37,7 +36,7 @@ export class TcpLink {
   #timer: NodeJS.Timeout | null = null;
   /** Null while there is no connection. */
   hello: PeerHello | null = null;
-  /** Null until the connection is open, and for peers that send no receipts. */
+  /** Null until the connection is open. */
   #receipts: ReceiptWatch | null = null;
   #dialedAt = 0;
   #openedAt = 0;
@@ -137,13 +136,8 @@ export class TcpLink {
     socket.write(encodeOpening(this.#channel, this.#context.hello()));
   }
 
-  /** Returns the peer's hello, or null if the handshake continues. Throws a DecodeError if the peer refuses this node. */
-  #parseHello(envelope: Envelope, reader: HandshakeReader): PeerHello | null {
-    if (isRepeatRequest(envelope)) {
-      reader.reset();
-      this.#socket?.write(encodeOpening(this.#channel, this.#context.hello(), envelope.versions));
-      return null;
-    }
+  /** Throws a DecodeError if the peer refuses this node. */
+  #parseHello(envelope: Envelope): PeerHello {
     const copy = decodeCopyRefusal(envelope);
     if (copy === null) return decodeResponse(envelope);
     // Any other node at this address could be a copy itself, and must not be able to stop the original.
@@ -154,11 +148,10 @@ export class TcpLink {
   /** Reads the handshake response. Returns an error message, or null if there is no error. */
   #readResponse(reader: HandshakeReader, input: Uint8Array): string | null {
     this.#context.noteRead();
-    if (this.#state === "open") return "it sent unexpected data on a one-way connection";
     const response = decoding(() => {
       const envelope = reader.push(input);
       if (envelope?.isFollowed === true) throw new DecodeError("it sent unexpected data after its handshake response");
-      return envelope === null ? null : this.#parseHello(envelope, reader);
+      return envelope === null ? null : this.#parseHello(envelope);
     });
     if (!response.ok) return response.reason;
     const hello = response.value;
@@ -186,12 +179,11 @@ export class TcpLink {
     this.#state = "open";
     this.hello = hello;
     this.#openedAt = performance.now();
-    if (hello.version >= RECEIPTS_SINCE_VERSION)
-      this.#receipts = new ReceiptWatch(
-        this.#context.settings.receiptTimeoutMs,
-        (silence) => this.#end(`it has not acknowledged any data for ${Math.round(silence)} ms`),
-        () => this.#channel === "main" && this.#context.handler.progressed?.(hello, "outbound"),
-      );
+    this.#receipts = new ReceiptWatch(
+      this.#context.settings.receiptTimeoutMs,
+      (silence) => this.#end(`it has not acknowledged any data for ${Math.round(silence)} ms`),
+      () => this.#channel === "main" && this.#context.handler.progressed?.(hello, "outbound"),
+    );
     this.#context.handler.opened(this.#peer.name, this.#channel, hello);
   }
 
@@ -219,12 +211,8 @@ export class TcpLink {
     return true;
   }
 
-  get hasQueued(): boolean {
-    return this.#queue.length > 0;
-  }
-
   get isSending(): boolean {
-    return this.hasQueued || (this.#socket?.writableLength ?? 0) > 0;
+    return this.#queue.length > 0 || (this.#socket?.writableLength ?? 0) > 0;
   }
 
   /** Writes all queued payloads to the socket in one batch. */

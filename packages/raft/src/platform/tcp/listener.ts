@@ -25,7 +25,7 @@ import type { PeerSecurity } from "../tls/peer-security.js";
 import { formatAddress, type HostAndPort, listenErrorText, listenOptions } from "./address.js";
 import { externalAddresses, isLoopbackByName, locate } from "./loopback-name.js";
 import { KEEP_ALIVE_DELAY_MS, type TcpContext } from "./options.js";
-import { RECEIPTS_SINCE_VERSION, ReceiptWriter } from "./receipts.js";
+import { ReceiptWriter } from "./receipts.js";
 
 /** How long a rejected connection stays open, so that the caller can read the reason. */
 const REFUSAL_LINGER_MS = 1000;
@@ -41,8 +41,7 @@ interface Greeted {
   readonly channel: Channel;
   readonly hello: PeerHello;
   readonly decoder: FrameDecoder;
-  /** Null for peers of an earlier version, which expect no receipts. */
-  readonly receipts: ReceiptWriter | null;
+  readonly receipts: ReceiptWriter;
 }
 
 interface Connection {
@@ -225,16 +224,16 @@ export class TcpListener {
     if (envelope === null) return;
     if (isProbe(envelope)) return this.#serveProbe(connection, envelope.body);
     if (objection === null && this.#context.handler.acceptsPeers?.() === false) return this.#drop(connection);
-    const opening = decoding(() => decodeOpening(envelope));
-    if (!opening.ok) return this.#refuse(connection, opening.reason);
     if (envelope.isFollowed) return this.#dropNonPeer(connection, "it sent data before the handshake was complete");
-    const { hello, channel } = opening.value;
-    const { handler, settings } = this.#context;
-    const repeat = objection === null ? encodeRepeat(hello) : null;
+    const repeat = encodeRepeat(envelope);
     if (repeat !== null) {
       reader.reset();
       return void socket.write(repeat);
     }
+    const opening = decoding(() => decodeOpening(envelope));
+    if (!opening.ok) return this.#refuse(connection, opening.reason);
+    const { hello, channel } = opening.value;
+    const { handler, settings } = this.#context;
     if (objection === null && !this.#passesVetting(connection, hello)) return;
     const reason = objection ?? handler.greet(hello, "accepted") ?? this.#rejectionReason(hello, channel);
     if (isClosed(connection)) return;
@@ -243,7 +242,7 @@ export class TcpListener {
       channel,
       hello,
       decoder: new FrameDecoder(settings.maxFrameBytes),
-      receipts: hello.version >= RECEIPTS_SINCE_VERSION ? new ReceiptWriter(socket, settings.receiptTimeoutMs) : null,
+      receipts: new ReceiptWriter(socket, settings.receiptTimeoutMs),
     });
     socket.write(encodeAccepted(hello.version, this.#context.hello()));
     this.#context.accepted(hello);
@@ -290,15 +289,7 @@ export class TcpListener {
 
   /** Returns a transport-level reason to reject a peer that the node has accepted, or null. */
   #rejectionReason(hello: PeerHello, channel: Channel): string | null {
-    const before = this.#greeted.get(key(channel, hello.name));
-    const earlier = before?.greeted?.hello;
-    if (earlier !== undefined) {
-      // A caller that has repeated its opening is alive. If its boot counter is lower, the other process runs on a copy.
-      const isStale = hello.processId === undefined && earlier.incarnation === hello.incarnation && earlier.boot > hello.boot;
-      return isStale
-        ? `${hello.name} has since restarted: boot ${earlier.boot} is already connected, and this connection is from boot ${hello.boot}`
-        : null;
-    }
+    if (this.#greeted.has(key(channel, hello.name))) return null;
     const { maxAccepted } = this.#context.settings;
     if (this.#greeted.size < maxAccepted) return null;
     // Peers that this node dials itself take precedence.
@@ -322,14 +313,13 @@ export class TcpListener {
   }
 
   #deliver(connection: Connection, { channel, hello, decoder, receipts }: Greeted, chunk: Uint8Array): void {
-    receipts?.received(chunk.length);
+    receipts.received(chunk.length);
     connection.unreportedBytes += chunk.length;
     const payloads = decoder.push(chunk);
     // The decoder has copied the chunk. A chunk that is only part of its buffer may share it with later reads.
     if (chunk.length === chunk.buffer.byteLength) freeBuffer(chunk);
     for (const payload of payloads) {
       if (isClosed(connection)) return;
-      if (receipts === null) this.#context.noteActivity(hello.name);
       this.#context.handler.received(hello, channel, payload);
     }
     if (channel === "main" && decoder.bufferedBytes > 0 && !isClosed(connection)) {
@@ -368,7 +358,7 @@ export class TcpListener {
     this.#pending.delete(connection);
     for (const [peerKey, greeted] of this.#greeted) if (greeted === connection) this.#greeted.delete(peerKey);
     connection.state = "closed";
-    connection.greeted?.receipts?.stop();
+    connection.greeted?.receipts.stop();
     connection.socket.destroy();
   }
 }

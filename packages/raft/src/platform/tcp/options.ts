@@ -25,11 +25,6 @@ export const DEFAULT_SETTINGS = {
   maxRetryMs: 1000,
   /** How long sent data may remain unacknowledged before the connection is replaced. TCP itself is slow to detect a partition. */
   receiptTimeoutMs: 2000,
-  /**
-   * Replaces `receiptTimeoutMs` for peers of protocol version 5, which send no receipts. The node reconnects if it has sent at
-   * least eight messages over this time, without long pauses, and has received nothing from the peer.
-   */
-  silenceTimeoutMs: 15_000,
   /** The maximum number of connections with an incomplete handshake. Beyond it, the oldest is closed. */
   maxUnauthenticated: 64,
   /** The maximum number of inbound peer connections. Each peer uses two. */
@@ -64,8 +59,6 @@ export interface TcpContext {
   dialing(address: string): void;
   /** Called when a peer has connected to this node, before any of its messages is delivered. */
   accepted(hello: PeerHello): void;
-  /** Records that a payload arrived from a peer that sends no receipts. */
-  noteActivity(name: string): void;
   /** Whether this node dials a peer with this name. */
   isPeer(name: string): boolean;
 }

@@ -5,8 +5,6 @@
  */
 import type { Socket } from "node:net";
 
-/** Peers with an earlier protocol version are sent no receipts, because they would close the connection. */
-export const RECEIPTS_SINCE_VERSION = 6;
 const RECEIPT_BYTES = 8;
 
 export function encodeReceipt(received: number): Uint8Array {

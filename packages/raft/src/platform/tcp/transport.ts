@@ -5,9 +5,8 @@
  * Inbound connections only receive (tcp/listener.ts). The framing and handshake are implemented in runtime/wire and described in
  * docs/internals/wire-format.md.
  *
- * Receipts show whether an outbound connection is alive (tcp/receipts.ts). Peers of protocol version 5 send no receipts, so the
- * transport watches for inbound traffic from them instead (see `silenceTimeoutMs`). An inbound handshake also reveals when a peer
- * has restarted.
+ * Receipts show whether an outbound connection is alive (tcp/receipts.ts). An inbound handshake also reveals when a peer has
+ * restarted.
  */
 import { randomBytes } from "node:crypto";
 import type { Channel, Occupant, PeerAddress, PeerHello, Transport, TransportHandler } from "../../runtime/ports.js";
@@ -19,7 +18,6 @@ import { TcpLink } from "./link.js";
 import { checkListening, TcpListener } from "./listener.js";
 import { DEFAULT_SETTINGS, type TcpContext, type TcpSettings, type TcpTransportOptions } from "./options.js";
 import { sendProbe } from "./probe.js";
-import { RECEIPTS_SINCE_VERSION } from "./receipts.js";
 import { WarningLimiter } from "./warnings.js";
 
 export type { TcpTransportOptions } from "./options.js";
@@ -29,10 +27,6 @@ const OPTIONAL_TLS =
 const UNSET_SECRET =
   "the option secret is undefined (is an environment variable unset?), so peer connections are neither encrypted nor authenticated";
 
-/** A peer counts as silent only after this many unanswered flushes. */
-const SILENT_FLUSHES = 8;
-/** A gap between flushes that exceeds this fraction of `silenceTimeoutMs` counts as idle time, and resets the count. */
-const IDLE_FRACTION = 1 / 4;
 /** While a peer is slow to read, at most this many buffers wait to be freed. Others are left to the garbage collector. */
 const MAX_UNFREED = 8;
 
@@ -40,10 +34,6 @@ interface Peer {
   readonly address: PeerAddress;
   readonly main: TcpLink;
   readonly bulk: TcpLink;
-  /** Flushes since the peer last sent anything, with the times of the first and the last. */
-  flushesWithoutResponse: number;
-  awaitedSince: number;
-  lastFlushAt: number;
 }
 
 export class TcpTransport implements Transport {
@@ -100,9 +90,6 @@ export class TcpTransport implements Transport {
       },
       dialing: (address) => this.#listener?.expect(address),
       accepted: (hello) => this.#accepted(hello),
-      noteActivity: (name) => {
-        for (const peer of this.#peersNamed(name)) peer.flushesWithoutResponse = 0;
-      },
       isPeer: (name) => this.#peersNamed(name).length > 0,
     };
     if (this.#tls !== null) this.#stopWatchingTls = this.#tls.watch((message) => context.warn(message, message));
@@ -139,9 +126,6 @@ export class TcpTransport implements Transport {
         address,
         main: new TcpLink(context, address, "main"),
         bulk: new TcpLink(context, address, "bulk"),
-        flushesWithoutResponse: 0,
-        awaitedSince: 0,
-        lastFlushAt: 0,
       };
       this.#peers.set(address.name, peer);
       peer.main.dial();
@@ -181,10 +165,8 @@ export class TcpTransport implements Transport {
     if (!this.#hasQueued) return;
     this.#hasQueued = false;
     for (const peer of this.#peers.values()) {
-      if (!peer.main.hasQueued && !peer.bulk.hasQueued) continue;
       peer.main.flush();
       peer.bulk.flush();
-      this.#watch(peer);
     }
     if (this.#unfreed.length > 0) this.#freeIfSent();
   }
@@ -221,26 +203,6 @@ export class TcpTransport implements Transport {
       if (response !== null) callback(decodeIdentity(response) ?? "unknown");
       else callback(error instanceof ProbeRefused ? "nobody" : "unknown");
     });
-  }
-
-  // ---- Silence of peers that send no receipts ----
-
-  /** Checks for silence on each send rather than on a timer, because a peer that is sent nothing has no reason to respond. */
-  #watch(peer: Peer): void {
-    const hello = peer.main.hello ?? peer.bulk.hello;
-    if (hello !== null && hello.version >= RECEIPTS_SINCE_VERSION) return;
-    const { silenceTimeoutMs } = this.#settings;
-    const now = performance.now();
-    if (now - peer.lastFlushAt > silenceTimeoutMs * IDLE_FRACTION) peer.flushesWithoutResponse = 0;
-    peer.lastFlushAt = now;
-    if (peer.flushesWithoutResponse === 0) peer.awaitedSince = now;
-    peer.flushesWithoutResponse += 1;
-    const silence = now - peer.awaitedSince;
-    if (peer.flushesWithoutResponse <= SILENT_FLUSHES || silence < silenceTimeoutMs) return;
-    const reason = `${peer.address.name} has not responded to messages for ${Math.round(silence)} ms`;
-    peer.flushesWithoutResponse = 0;
-    peer.main.reset(reason);
-    peer.bulk.reset(reason);
   }
 
   // ---- Closing ----

@@ -50,7 +50,7 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine> ex
   readonly idleHeartbeatMs?: number;
   /**
    * The maximum number of groups in the cluster: 1 to 100,000, default 2,000. Beyond it, `createGroup` fails with `overloaded`, as it
-   * does if one of the new group's members already has 10,000 replicas. More than 10,000 groups need release 0.12.0 on every host.
+   * does if one of the new group's members already has 10,000 replicas.
    */
   readonly maxGroups?: number;
   /**
@@ -62,7 +62,7 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine> ex
   /**
    * Lets the cluster place all groups, including existing ones: a new host takes its share, and `retire` drains a host. `members`
    * and manual changes to a group's voters are then refused. Once every host has the option, releases up to 0.12.0 can no longer
-   * open the data directories or join the cluster, even if you later remove the option.
+   * open the data directories, even if you later remove the option.
    *
    * ```ts
    * const placement = { replicas: 3, zone: "rack-1" };

@@ -10,11 +10,11 @@ import type { MemberId, Micros } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
 import { notExecuted } from "../group/outcomes.js";
 import type { GroupSurveys } from "./group-surveys.js";
-import { electionTimeouts, hostsText, isOlderHost, listOf, olderHostsOf, ownIdOf, placementOf, type Root } from "./host-view.js";
+import { electionTimeouts, hostsText, listOf, ownIdOf, placementOf, type Root } from "./host-view.js";
 import { type EndCreation, PendingCreations } from "./pending-creations.js";
 
 export const MAX_GROUPS = 100_000;
-/** Beyond this, a host that loses a peer can no longer hold its elections in time. Older releases have a replica of every group. */
+/** Beyond this, a host that loses a peer can no longer hold its elections in time. */
 export const MAX_REPLICAS = 10_000;
 
 interface Subject {
@@ -50,24 +50,13 @@ export class Capacity {
     const { root } = this.#host;
     const list = listOf(root);
     if (list === "notStarted") return null;
-    // The exact number visits all pending creations, so it is computed only near a limit.
-    const upperBound = list.size + this.#pending.size;
-    const older = upperBound >= MAX_REPLICAS ? olderHostsOf(root) : [];
-    if (upperBound < this.#maxGroups && older.length === 0) return null;
+    // The exact number visits all pending creations, so it is computed only near the limit.
+    if (list.size + this.#pending.size < this.#maxGroups) return null;
     const unlisted = this.#pending.countMissingFrom(list);
     const total = list.size + unlisted;
-    if (total >= this.#maxGroups) {
-      const including = unlisted === 0 ? "" : `, including ${unlisted} whose creation is in progress`;
-      return notExecuted(
-        "overloaded",
-        `there are already ${total} groups (maxGroups)${including}: remove one, or raise the limit`,
-      );
-    }
-    if (total < MAX_REPLICAS || older.length === 0) return null;
-    return notExecuted(
-      "overloaded",
-      `more than ${MAX_REPLICAS} groups need release 0.12.0 on every host: upgrade ${hostsText(older)}`,
-    );
+    if (total < this.#maxGroups) return null;
+    const including = unlisted === 0 ? "" : `, including ${unlisted} whose creation is in progress`;
+    return notExecuted("overloaded", `there are already ${total} groups (maxGroups)${including}: remove one, or raise the limit`);
   }
 
   /** A host's load is its replicas, as this host counts its own or the others last reported, plus the pending creations on it. */
@@ -99,7 +88,7 @@ export class Capacity {
    */
   #countReplicasOn(members: readonly MemberId[]): void {
     const { root, surveys } = this.#host;
-    const willReport = (id: MemberId): boolean => id !== ownIdOf(root) && !root.hostProcess.isDown(id) && !isOlderHost(root, id);
+    const willReport = (id: MemberId): boolean => id !== ownIdOf(root) && !root.hostProcess.isDown(id);
     for (const id of members.filter(willReport)) surveys.replicaCounts.set(id, (surveys.replicaCounts.get(id) ?? 0) + 1);
   }
 
@@ -111,12 +100,4 @@ export class Capacity {
     this.#surveyedAt = now;
     surveys.run({ groups: [] });
   }
-}
-
-/** A host that was down when the limit was passed, or has been downgraded, is found only afterwards. */
-export function warningOfOlderHosts(root: Root): string | null {
-  const list = listOf(root);
-  const older = list !== "notStarted" && list.size > MAX_REPLICAS ? olderHostsOf(root) : [];
-  if (older.length === 0) return null;
-  return `there are more than ${MAX_REPLICAS} groups, and a release before 0.12.0 opens all of them, which overloads its host: upgrade ${hostsText(older)}`;
 }

@@ -144,7 +144,6 @@ export class GroupCalls<Machine extends StateMachine> {
 
   /** Removes a group and its data on all hosts. Settles once they have confirmed it (removal-confirmations.ts). */
   remove(name: string, timeoutMs: number | undefined, settle: SettleRemoval): GiveUp | null {
-    const calledAt = this.#root.clock.now();
     const expiresAt = deadline(this.#root, timeoutMs);
     const steps = new Steps();
     return steps.start(() =>
@@ -152,7 +151,7 @@ export class GroupCalls<Machine extends StateMachine> {
         if (applied?.outcome !== "removed")
           return settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
         const { group, index } = applied;
-        const removal = { name, group, index, calledAt, expiresAt };
+        const removal = { name, index, expiresAt };
         steps.start(() => this.#parts.confirmations.wait(removal, (unconfirmed) => settle(null, true, { group, unconfirmed })));
       }),
     );

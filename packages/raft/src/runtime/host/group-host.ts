@@ -20,12 +20,11 @@ import { Group, type HostServices } from "../group/group.js";
 import type { GiveUp, Settle } from "../group/outcomes.js";
 import { submitRead } from "../group/requests.js";
 import { GROUP } from "../log/group-log.js";
-import type { PeerHello, Ports } from "../ports.js";
+import type { Ports } from "../ports.js";
 import type { Directory } from "../process/data-directory.js";
 import { type HostParts, ProcessResources } from "../process/process-resources.js";
 import { perform, runTask, type Task, together } from "../task.js";
 import type { GroupReport, HostNote } from "../wire/notes.js";
-import { PLACEMENT_SINCE } from "../wire/payload.js";
 import { Capacity } from "./capacity.js";
 import { DescriptorReserve } from "./descriptor-reserve.js";
 import { type HoldWeakly, holdStrongly } from "./foreign-nodes.js";
@@ -164,11 +163,9 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       newWatch: (hostProcess) => new SilenceWatch(hostProcess),
       others: (find) => this.#reconciler.findGroups(find),
       stoppedGroups: () => this.#stoppedGroups(),
-      refusalOf: (hello) => this.#refusalOf(hello),
       onNote: (from, note) => this.#received(from, note),
       ignoresRootMessages: () => this.placer.awaitsMark,
       onRoutedNote: (from, note) => this.routing.received(from, note),
-      onNoSuchGroup: (from, group) => this.#confirmations.noSuchGroup(from, group),
       onStrayMessage: (group, summoner) => this.#reconciler.onMessageFor(group, summoner),
       onConnected: (name) => {
         this.#confirmations.announceTo(name);
@@ -198,12 +195,6 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     if (note.kind === "removedThrough") this.#confirmations.received(from, note.index);
     else if (note.kind === "placement") this.placer.announcements.received(from, note);
     else this.surveys.received(from, note);
-  }
-
-  /** See rule 2 in placement/record-rules.ts. */
-  #refusalOf({ name, version }: PeerHello): string | null {
-    if (version >= PLACEMENT_SINCE || this.#process.directory?.isMarked !== true) return null;
-    return `${name} runs release 0.12.0 or earlier, which cannot take part in a cluster that has used placement: upgrade ${name}`;
   }
 
   get optionWarnings(): readonly string[] {

@@ -5,14 +5,14 @@
 import type { Index, MemberId, Micros } from "../../core/types.js";
 import { type Timer, Timers } from "../timers.js";
 import type { GroupReport, SurveyNote } from "../wire/notes.js";
-import { encodeNote, LIFECYCLE_SINCE, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
+import { encodeNote, MAX_REPORTS } from "../wire/payload.js";
 import { reportOf, reportOfLeader, reportOfUnstarted } from "./group-reports.js";
 import { electionTimeouts, type HostView, hostsOf, listOf, ownIdOf, revisionOf } from "./host-view.js";
 
-/** The reports of each host that is known to be running. Null for a host whose release cannot report. */
-export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
+/** The reports of each host that is known to be running. */
+export type Survey = ReadonlyMap<MemberId, readonly GroupReport[]>;
 
-/** The groups that a survey asks for. A host of an older release always reports all. */
+/** The groups that a survey asks for. */
 export type Scope = readonly number[] | "all";
 /** `ledSince` asks for the groups that each host leads, once it has applied that revision of the placement (`leadersQuery`). */
 export type Selection = Scope | { readonly ledSince: Index };
@@ -30,7 +30,7 @@ interface Run extends Request {
   readonly requestId: number;
   readonly hosts: readonly MemberId[];
   readonly deadline: Micros;
-  readonly complete: Map<MemberId, readonly GroupReport[] | null>;
+  readonly complete: Map<MemberId, readonly GroupReport[]>;
   /** The hosts that have been asked, with the reports that have arrived so far. A long response takes several notes. */
   readonly partial: Map<MemberId, GroupReport[]>;
   readonly nextRound: Timer;
@@ -92,9 +92,7 @@ export class GroupSurveys {
       const connection = peers.connectionTo(id, "main");
       const isResponding = (partial.get(id)?.length ?? 0) > 0;
       if (connection === null || complete.has(id) || isResponding) continue;
-      const note = requestFor(peers.speaks(connection, LIFECYCLE_SINCE) ? groups : "all", requestId);
-      if (!peers.speaks(connection, SURVEY_SINCE)) complete.set(id, null);
-      else if (peers.send(connection, encodeNote(0, note))) partial.set(id, []);
+      if (peers.send(connection, encodeNote(0, requestFor(groups, requestId)))) partial.set(id, []);
     }
     if (isComplete(run) || clock.now() >= deadline) return this.#end(run);
     run.nextRound.startAt(Math.min(deadline, clock.now() + options.heartbeatIntervalMs * 1000), () => this.#ask(run));
@@ -123,8 +121,7 @@ export class GroupSurveys {
     const { peers } = hostProcess;
     const connection = peers.connectionTo(to, "main");
     if (connection === null) return;
-    if (peers.speaks(connection, LIFECYCLE_SINCE))
-      peers.send(connection, encodeNote(0, { kind: "replicaCount", count: this.#host.replicaCount }));
+    peers.send(connection, encodeNote(0, { kind: "replicaCount", count: this.#host.replicaCount }));
     const left = this.#ownReports(groups);
     // A host without any of the groups responds too.
     do {

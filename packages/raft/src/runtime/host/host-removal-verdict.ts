@@ -22,7 +22,7 @@ export function judgeRemoval(survey: Survey, hosts: readonly MemberId[], leaving
   /** The replicas that are not running, as "group host". */
   const stopped = new Set<string>();
   for (const [host, reports] of survey)
-    for (const report of reports ?? []) {
+    for (const report of reports) {
       latest.set(report.group, laterOf(latest.get(report.group), report));
       if (!report.isRunning) stopped.add(`${report.group} ${host}`);
     }

@@ -94,11 +94,9 @@ export class HostRemoval {
       warnings.push(
         `${removing} leaves ${groupsText(namesOf(weakened))} with a voter that will never return: on another voter of each group, run ${leaving.map((id) => `quorate member replace --all-groups --remove ${memberName(id)}`).join(" and ")}, or use host.group(name).membership`,
       );
-    const unknown = hosts.filter((id) => survey.get(id) == null).map(memberName);
+    const unknown = hosts.filter((id) => !survey.has(id)).map(memberName);
     if (unknown.length > 0)
-      warnings.push(
-        `${removing} without checking the groups that run only on ${unknown.join(", ")} (no response, or a release before 0.8.0)`,
-      );
+      warnings.push(`${removing} without checking the groups that run only on ${unknown.join(", ")} (no response)`);
     return warnings;
   }
 }

@@ -4,7 +4,6 @@ import type { Group } from "../group/group.js";
 import { memberName } from "../member-id.js";
 import { perform, type Task } from "../task.js";
 import type { GroupReport } from "../wire/notes.js";
-import { LIFECYCLE_SINCE } from "../wire/payload.js";
 import type { GroupCensus } from "./group-census.js";
 import type { GroupRecord } from "./group-files.js";
 import type { GroupList } from "./group-list.js";
@@ -67,18 +66,6 @@ export function hostsOf(root: Root): readonly MemberId[] {
 
 export function isHostDown(root: Root, id: MemberId): boolean {
   return id !== ownIdOf(root) && root.hostProcess.isDown(id);
-}
-
-/**
- * Whether a host is connected, and runs a release before 0.12.0. Such a host opens every group, reports only all of them together,
- * and confirms no removals.
- */
-export function isOlderHost(root: Root, id: MemberId): boolean {
-  return (root.hostProcess.peers.helloOf(id)?.version ?? LIFECYCLE_SINCE) < LIFECYCLE_SINCE;
-}
-
-export function olderHostsOf(root: Root): readonly MemberId[] {
-  return hostsOf(root).filter((id) => isOlderHost(root, id));
 }
 
 /** The duration of `count` election timeouts. */

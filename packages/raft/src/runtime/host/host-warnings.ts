@@ -2,7 +2,6 @@
 import type { Group } from "../group/group.js";
 import { memberName } from "../member-id.js";
 import { type Timer, Timers } from "../timers.js";
-import { warningOfOlderHosts } from "./capacity.js";
 import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
 import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf, listOf, placementOf } from "./host-view.js";
 
@@ -22,7 +21,7 @@ export class HostWarnings {
   /** The current warnings for a group's status. Group 0 reports those of all groups. */
   of(subject: Group): readonly string[] {
     const { root } = this.#host;
-    const ofHost = subject === root ? [warningOfOlderHosts(root), this.#lackOfDescriptors()] : [];
+    const ofHost = subject === root ? [this.#lackOfDescriptors()] : [];
     return [this.#formerHostsIn(subject), this.#unfinishedRestoresIn(subject), ...ofHost].filter((warning) => warning !== null);
   }
 

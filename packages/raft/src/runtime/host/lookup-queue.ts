@@ -4,12 +4,9 @@ import { type Timer, Timers } from "../timers.js";
 import { MAX_QUERIED } from "../wire/payload.js";
 import type { GroupRecord } from "./group-files.js";
 import type { Scope } from "./group-surveys.js";
-import { listOf, olderHostsOf, type Root } from "./host-view.js";
+import { listOf, type Root } from "./host-view.js";
 
 const PAUSE_MICROS = 10_000;
-/** A survey of all groups visits every group of every host, so the pause before it grows with the number of groups. */
-const FULL_PAUSE_MICROS = 100_000;
-const FULL_PAUSE_MICROS_PER_GROUP = 100;
 
 export class LookupQueue<Lookup extends { readonly record: GroupRecord }> {
   readonly #root: Root;
@@ -43,21 +40,17 @@ export class LookupQueue<Lookup extends { readonly record: GroupRecord }> {
   }
 
   #schedule(): void {
-    const list = listOf(this.#root);
-    if (this.#nextSurvey.isPending || this.#lookups.size === 0 || list === "notStarted") return;
-    // An older host reports all its groups whatever it is asked, so the survey might as well cover all of them.
-    const isFull = olderHostsOf(this.#root).length > 0;
-    const pause = isFull ? FULL_PAUSE_MICROS + list.size * FULL_PAUSE_MICROS_PER_GROUP : PAUSE_MICROS;
-    this.#nextSurvey.startAt(Math.max(this.#lastSurveyAt + pause, this.#root.clock.now()), () => this.#startNext(isFull));
+    if (this.#nextSurvey.isPending || this.#lookups.size === 0 || listOf(this.#root) === "notStarted") return;
+    this.#nextSurvey.startAt(Math.max(this.#lastSurveyAt + PAUSE_MICROS, this.#root.clock.now()), () => this.#startNext());
   }
 
   /** One request names at most `MAX_QUERIED` groups. The lookups of further groups stay for the next survey. */
-  #startNext(isFull: boolean): void {
+  #startNext(): void {
     const groups = new Set<number>();
     for (const { record } of this.#lookups) if (groups.size < MAX_QUERIED) groups.add(record.group);
-    const covered = [...this.#lookups].filter(({ record }) => isFull || groups.has(record.group));
+    const covered = [...this.#lookups].filter(({ record }) => groups.has(record.group));
     for (const lookup of covered) this.#lookups.delete(lookup);
-    this.#startSurvey(isFull ? "all" : [...groups], covered);
+    this.#startSurvey([...groups], covered);
     this.#schedule();
   }
 }

@@ -9,15 +9,13 @@ import { isPlaceholder } from "../../core/membership/configuration.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
 import type { GiveUp } from "../group/outcomes.js";
 import { type Timer, Timers } from "../timers.js";
-import { encodeNote, LIFECYCLE_SINCE } from "../wire/payload.js";
-import { electionTimeouts, groupsText, hostsOf, hostsText, isOlderHost, ownIdOf, type Root } from "./host-view.js";
+import { encodeNote } from "../wire/payload.js";
+import { electionTimeouts, groupsText, hostsOf, hostsText, ownIdOf, type Root } from "./host-view.js";
 
 export interface Removal {
   readonly name: string;
-  readonly group: number;
   /** The index of its entry in the group list. */
   readonly index: Index;
-  readonly calledAt: Micros;
   readonly expiresAt: Micros;
 }
 
@@ -32,11 +30,6 @@ export class RemovalConfirmations {
   readonly #root: Root;
   /** The index up to which each host has confirmed its removals, including this host. */
   readonly #confirmedThrough = new Map<MemberId, Index>();
-  /**
-   * When a host of an older release last said that it does not run a group, by "group host". It may say so before the removal is
-   * applied here, so the times are kept for an election timeout.
-   */
-  readonly #stoppedAt = new Map<string, Micros>();
   readonly #waits = new Set<Wait>();
   readonly #timers: Timers;
   /** What the next warning is about. Many removals while a host is down cause one warning per election timeout. */
@@ -64,20 +57,12 @@ export class RemovalConfirmations {
     const { peers } = this.#root.hostProcess;
     const own = ownIdOf(this.#root);
     const index = own === null ? undefined : this.#confirmedThrough.get(own);
-    if (index !== undefined && peers.speaks(connection, LIFECYCLE_SINCE))
-      peers.send(connection, encodeNote(0, { kind: "removedThrough", index }));
+    if (index !== undefined) peers.send(connection, encodeNote(0, { kind: "removedThrough", index }));
   }
 
   /** A host has confirmed its removals up to `index`. */
   received(from: MemberId, index: Index): void {
     this.#confirmedThrough.set(from, Math.max(index, this.#confirmedThrough.get(from) ?? 0));
-    this.#checkAll();
-  }
-
-  /** An older release sends no confirmation. Its replica has stopped, but a crash could still bring it back for a moment. */
-  noSuchGroup(from: MemberId, group: number): void {
-    if (!isOlderHost(this.#root, from)) return;
-    this.#stoppedAt.set(`${group} ${from}`, this.#root.clock.now());
     this.#checkAll();
   }
 
@@ -100,8 +85,6 @@ export class RemovalConfirmations {
     const hosts = hostsOf(root);
     for (const id of this.#confirmedThrough.keys())
       if (id !== ownIdOf(root) && !hosts.includes(id)) this.#confirmedThrough.delete(id);
-    const since = root.clock.now() - electionTimeouts(root, 1);
-    for (const [key, at] of this.#stoppedAt) if (at < since) this.#stoppedAt.delete(key);
   }
 
   #checkAll(): void {
@@ -109,10 +92,8 @@ export class RemovalConfirmations {
   }
 
   #check(wait: Wait): void {
-    const { group, index, calledAt, missing } = wait;
-    const hasConfirmed = (id: MemberId): boolean =>
-      (this.#confirmedThrough.get(id) ?? 0) >= index || (this.#stoppedAt.get(`${group} ${id}`) ?? -1) >= calledAt;
-    for (const id of missing) if (hasConfirmed(id)) missing.delete(id);
+    const { index, missing } = wait;
+    for (const id of missing) if ((this.#confirmedThrough.get(id) ?? 0) >= index) missing.delete(id);
     const isDown = (id: MemberId): boolean => id !== ownIdOf(this.#root) && this.#root.hostProcess.isDown(id);
     if ([...missing].every(isDown)) this.#end(wait);
   }

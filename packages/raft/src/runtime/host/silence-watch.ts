@@ -9,7 +9,7 @@ import type { PeerWatch } from "../process/many-groups.js";
 import type { ProcessResources } from "../process/process-resources.js";
 import { Timers } from "../timers.js";
 import type { Echo } from "../wire/notes.js";
-import { encodeNote, LIVE_HOSTS_SINCE } from "../wire/payload.js";
+import { encodeNote } from "../wire/payload.js";
 import { Echoes } from "./echoes.js";
 
 /** A leader sends a heartbeat between any two liveness messages. The other two are a margin for late timers. */
@@ -128,7 +128,7 @@ export class SilenceWatch implements PeerWatch {
   #sendLiveness(now: Micros): void {
     const { peers } = this.#process;
     for (const { name, member } of peers.connected) {
-      const echo = peers.speaks(name, LIVE_HOSTS_SINCE) ? this.#peers.get(member)?.echoes.message(now) : undefined;
+      const echo = this.#peers.get(member)?.echoes.message(now);
       peers.send(name, encodeNote(0, echo ?? { kind: "alive" }));
     }
   }

@@ -27,14 +27,10 @@ export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   readonly others: FindOthers;
   /** The numbers of the groups whose local replica has failed, been closed, or cannot be started. */
   readonly stoppedGroups?: () => readonly number[];
-  /** Why a peer of this cluster must not take part, or null. It is asked for every payload. */
-  readonly refusalOf?: (hello: PeerHello) => string | null;
   readonly onNote?: (from: MemberId, note: HostNote) => void;
   /** While it returns true, the Raft messages of group 0 are dropped. */
   readonly ignoresRootMessages?: () => boolean;
   readonly onRoutedNote?: (from: PeerHello, note: RoutedNote) => void;
-  /** A peer has said that it does not run a group, which may no longer exist here. */
-  readonly onNoSuchGroup?: (from: MemberId, group: number) => void;
   /** A Raft message has arrived for a group that does not run here, and was dropped. */
   readonly onStrayMessage?: (group: number, summoner: Summoner | null) => void;
   /** A main connection has opened under this name. */

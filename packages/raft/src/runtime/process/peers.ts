@@ -20,7 +20,6 @@
 import type { MemberRecord } from "../../core/membership/configuration.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import type { NodeOptions } from "../api/options.js";
-import { isEveryAddress } from "../api/reachable-address.js";
 import type { Handshake } from "../group/context.js";
 import { memberName, memberOf } from "../member-id.js";
 import type { Channel, Clock, Hello, PeerAddress, PeerHello, Transport } from "../ports.js";
@@ -209,8 +208,6 @@ export class Peers {
 
   /** Records the address that a peer has announced. */
   noteAddress(hello: Hello, address: string): void {
-    // Ignore a wildcard address, which members running an earlier version may announce.
-    if (isEveryAddress(address)) return;
     this.#announced.set(hello, address);
     this.#dialBack(hello, address);
   }
@@ -413,7 +410,7 @@ export class Peers {
     return this.#addressOf(this.#linkTo.get(id)?.name);
   }
 
-  /** Whether the peer supports this protocol version. */
+  /** Whether the peer is connected, and supports this protocol version. */
   speaks(name: string, version: number): boolean {
     return (this.#links.get(name)?.hello.version ?? 0) >= version;
   }

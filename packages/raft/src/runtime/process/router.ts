@@ -54,7 +54,6 @@ export class Router {
     if (decoded.kind === "address") return peers.noteAddress(hello, decoded.address);
     if (isHostNote(decoded)) return manyGroups?.onNote?.(memberOf(hello), decoded);
     if (isRoutedNote(decoded)) return manyGroups?.onRoutedNote?.(hello, decoded);
-    if (decoded.kind === "noSuchGroup") manyGroups?.onNoSuchGroup?.(memberOf(hello), decoded.group);
     if (decoded.kind === "founding") return bootstrap.received(hello, decoded.notice);
     if (decoded.kind === "peerLog" && decoded.group === GROUP) this.#notePriority(memberOf(hello), decoded.peerLog.priority);
     if (decoded.kind === "message" && decoded.group === GROUP && manyGroups?.ignoresRootMessages?.() === true) return;

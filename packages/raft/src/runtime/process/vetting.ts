@@ -72,7 +72,7 @@ export class Vetting {
   /** `raft` is the core of the first group, whose configuration lists every process. */
   vet(raft: Raft, hello: PeerHello, dialedAt: string | null): Objection | null {
     const { processId, address } = hello;
-    // A peer of an earlier version cannot be told from its copies.
+    // A custom transport may omit these fields, and its peers then cannot be told from their copies.
     if (processId === undefined || address === undefined) return null;
     const { peers } = this.#host;
     const id = memberOf(hello);

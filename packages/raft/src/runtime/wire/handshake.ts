@@ -5,8 +5,8 @@
  *
  * This envelope and the text body of a refusal are fixed for all future versions, so that two nodes without a common version can
  * still report the mismatch. An opening's body uses the layout of the *lowest* version that its sender offers, and an acceptance
- * uses that of the chosen version. Since version 8, the accepting node needs more than the version 5 layout holds, so it asks the
- * dialing node to repeat its opening in the chosen version.
+ * uses that of the chosen version. If that lowest version is one that the accepting node no longer speaks, it asks the dialing
+ * node to repeat its opening in the chosen version.
  *
  * A handshake is at most 4 KiB, and is not trusted until its checksum has been verified. A problem is thrown as a `DecodeError`
  * whose message is a clause about the sender, such as "it chose …" or "its handshake is …".
@@ -25,9 +25,9 @@ export interface VersionRange {
 /** The newest version of the peer protocol that this release supports. Later releases may raise it. */
 export const PROTOCOL_VERSION: number = 14;
 /** The protocol versions that this build supports. */
-export const PROTOCOL_VERSIONS: VersionRange = { min: 5, max: PROTOCOL_VERSION };
-/** The first version whose hello has the address, the zone and the process ID. */
-const PROCESS_ID_SINCE = 8;
+export const PROTOCOL_VERSIONS: VersionRange = { min: 14, max: PROTOCOL_VERSION };
+/** The remedy for a peer that is older than all of them. */
+export const UPGRADE_STEP = "upgrade every member to release 0.13.0 first, or stop all members and upgrade them together";
 
 export const MAX_HANDSHAKE_BYTES = 4096;
 const MAX_REFUSAL_BYTES = 1024;
@@ -74,17 +74,20 @@ export const founders: Field<Hello["founders"]> = {
   },
 };
 
-const shortFields = { clusterId: raw(16), name, incarnation: big64, boot: u64, founders };
-const shortHello: Field<Hello> = struct(shortFields);
-const fullFields = struct<Required<Hello>>({ ...shortFields, address: text(256), zone: text(64), processId: big64 });
-const fullHello: Field<Hello> = {
-  write: (writer, value) => fullFields.write(writer, { address: "", zone: "", processId: 0n, ...value }),
-  read: (reader) => fullFields.read(reader),
+const helloFields = struct<Required<Hello>>({
+  clusterId: raw(16),
+  name,
+  incarnation: big64,
+  boot: u64,
+  founders,
+  address: text(256),
+  zone: text(64),
+  processId: big64,
+});
+const hello: Field<Hello> = {
+  write: (writer, value) => helloFields.write(writer, { address: "", zone: "", processId: 0n, ...value }),
+  read: (reader) => helloFields.read(reader),
 };
-
-function helloField(version: number): Field<Hello> {
-  return version >= PROCESS_ID_SINCE ? fullHello : shortHello;
-}
 
 const channel: Field<Channel> = {
   write: (writer, value) => writer.u8(value === "main" ? 1 : 2),
@@ -95,9 +98,7 @@ const channel: Field<Channel> = {
   },
 };
 
-function openingField(version: number): Field<{ readonly channel: Channel; readonly hello: Hello }> {
-  return struct({ channel, hello: helloField(version) });
-}
+const opening = struct<{ readonly channel: Channel; readonly hello: Hello }>({ channel, hello });
 
 /** `by` is the name of the refusing node. */
 const copyRefusal = struct<{ readonly by: string; readonly reason: string }>({ by: name, reason: text(MAX_REFUSAL_BYTES) });
@@ -106,16 +107,20 @@ const copyRefusal = struct<{ readonly by: string; readonly reason: string }>({ b
 
 /** Encodes the dialing side's handshake. */
 export function encodeOpening(channel: Channel, own: Hello, versions: VersionRange = PROTOCOL_VERSIONS): Uint8Array {
-  return envelope(OPENING, versions, (body) => openingField(versions.min).write(body, { channel, hello: own }));
+  return envelope(OPENING, versions, (body) => opening.write(body, { channel, hello: own }));
 }
 
 export function encodeAccepted(version: number, own: Hello): Uint8Array {
-  return envelope(ACCEPTED, { min: version, max: version }, (body) => helloField(version).write(body, own));
+  return envelope(ACCEPTED, { min: version, max: version }, (body) => hello.write(body, own));
 }
 
-/** Returns the request to repeat an opening, or null if the opening already has every field of the negotiated version. */
-export function encodeRepeat({ version, processId }: PeerHello): Uint8Array | null {
-  if (version < PROCESS_ID_SINCE || processId !== undefined) return null;
+/**
+ * Returns the request to repeat an opening whose layout is too old to read, although its sender also offers a supported version.
+ * Release 0.13.0 opens every connection in the layout of version 5. Returns null for any other envelope.
+ */
+export function encodeRepeat({ kind, versions }: Envelope): Uint8Array | null {
+  if (kind !== OPENING || versions.min >= PROTOCOL_VERSIONS.min || versions.max < PROTOCOL_VERSIONS.min) return null;
+  const version = Math.min(versions.max, PROTOCOL_VERSIONS.max);
   return envelope(REPEAT, { min: version, max: version }, () => undefined);
 }
 
@@ -125,7 +130,7 @@ export function encodeCopyRefusal(by: string, reason: string): Uint8Array {
 
 /** The response to an `IDENTIFY` probe. */
 export function encodeIdentity(own: Hello): Uint8Array {
-  return envelope(PROBE, PROTOCOL_VERSIONS, (body) => fullHello.write(body, own));
+  return envelope(PROBE, PROTOCOL_VERSIONS, (body) => hello.write(body, own));
 }
 
 /** The reason is cut to 1 KiB, and never in the middle of a character. */
@@ -225,18 +230,23 @@ export function decodeOpening(
 ): { readonly channel: Channel; readonly hello: PeerHello } {
   if (kind !== OPENING) throw new DecodeError(`the caller's handshake has type ${kind}, but type ${OPENING} was expected`);
   if (versions.min > ours.max || versions.max < ours.min) {
-    const older = versions.min > ours.max ? "this node" : "the caller";
+    const remedy = versions.min > ours.max ? "upgrade this node first" : UPGRADE_STEP;
     throw new DecodeError(
-      `the caller speaks peer protocol version ${rangeText(versions)}, but this node speaks ${rangeText(ours)}: upgrade ${older} first`,
+      `the caller speaks peer protocol version ${rangeText(versions)}, but this node speaks ${rangeText(ours)}: ${remedy}`,
     );
   }
-  const opening = readBody(body, openingField(versions.min), "the caller's handshake is malformed: it ");
-  return { channel: opening.channel, hello: { ...opening.hello, version: Math.min(ours.max, versions.max) } };
+  const read = readBody(body, opening, "the caller's handshake is malformed: it ");
+  return { channel: read.channel, hello: { ...read.hello, version: Math.min(ours.max, versions.max) } };
 }
 
 /** Returns the hello of a peer that accepted this node. Throws a DecodeError for anything else, including a refusal. */
 export function decodeResponse({ kind, versions, body }: Envelope, ours: VersionRange = PROTOCOL_VERSIONS): PeerHello {
   if (kind === REFUSED) {
+    // The peer's own reason would lack the step.
+    if (versions.max < ours.min)
+      throw new DecodeError(
+        `it speaks peer protocol version ${rangeText(versions)}, but this node speaks ${rangeText(ours)}: ${UPGRADE_STEP}`,
+      );
     const reason = body.length <= MAX_REFUSAL_BYTES ? decodeUtf8(body) : null;
     if (reason === null) throw new DecodeError("its refusal is malformed: the reason is not valid UTF-8, or is too long");
     throw new DecodeError(`it rejected this node: ${printable(reason)}`);
@@ -247,12 +257,7 @@ export function decodeResponse({ kind, versions, body }: Envelope, ours: Version
   const { min: version, max } = versions;
   if (version !== max || version < ours.min || version > ours.max)
     throw new DecodeError(`it chose version ${rangeText(versions)}, which was not offered`);
-  return { ...readBody(body, helloField(version), "its response "), version };
-}
-
-/** Whether the peer asks for the opening again, in a version that was offered. */
-export function isRepeatRequest({ kind, versions }: Envelope): boolean {
-  return kind === REPEAT && versions.min >= PROCESS_ID_SINCE && versions.max <= PROTOCOL_VERSIONS.max;
+  return { ...readBody(body, hello, "its response "), version };
 }
 
 /** Returns null for any other kind of response. */
@@ -264,7 +269,7 @@ export function decodeCopyRefusal({ kind, body }: Envelope): { readonly by: stri
 
 /** Returns null if the response to an `IDENTIFY` probe is malformed. Later versions may append fields. */
 export function decodeIdentity(body: Uint8Array): Hello | null {
-  const decoded = decoding(() => fullHello.read(new ByteReader(body)));
+  const decoded = decoding(() => hello.read(new ByteReader(body)));
   return decoded.ok ? decoded.value : null;
 }
 

@@ -5,9 +5,6 @@ import type { Outcome, Retry } from "../api/errors.js";
 import type { ProposeResult } from "../api/node.js";
 import { blob, constant, type Field, oneOf, optional, struct, text, u32, u64 } from "./fields.js";
 
-/** The first protocol version with these notes. A host of an earlier release is sent none of them. */
-export const ROUTES_SINCE = 14;
-
 /** The last result of a watch. */
 export interface Seen {
   readonly index: Index;

@@ -1,7 +1,7 @@
 /** When a new group is refused because the cluster or a host is full. */
 import { expect, test } from "vitest";
 import { notExecuted } from "../../../src/runtime/group/outcomes.js";
-import { Capacity, warningOfOlderHosts } from "../../../src/runtime/host/capacity.js";
+import { Capacity } from "../../../src/runtime/host/capacity.js";
 import type { GroupHost } from "../../../src/runtime/host/group-host.js";
 import type { EndCreation } from "../../../src/runtime/host/pending-creations.js";
 import type { RaftError, StateMachine } from "../../../src/runtime/index.js";
@@ -11,11 +11,10 @@ import { upTo } from "./recovery-world.js";
 
 const [A = "", B = "", C = ""] = ["a", "b", "c"].map((name) => memberId(name, 1n));
 
-function hostWith({ groups = 20_000, own = 0, surveyed = 0, versionOfC = 13 }) {
+function hostWith({ groups = 20_000, own = 0, surveyed = 0 }) {
   const machine = { size: groups, placement: null, find: () => null };
   const root = {
     running: { runner: { machine }, raft: { id: A, configuration: { members: [A, B, C].map((id) => ({ id })) } } },
-    hostProcess: { peers: { helloOf: (id: string) => ({ version: id === C ? versionOfC : 13 }) } },
     whenStopped: new Set(),
     clock: { now: () => 0 },
   };
@@ -27,8 +26,6 @@ test.each([
   [{ groups: 100_000 }, "there are already 100000 groups (maxGroups)"],
   [{ own: 10_000 }, "a already has 10000 replicas, the limit of a host: pass other hosts in members"],
   [{ own: 10_000, surveyed: 10_400 }, "a, b already have 10000 replicas"],
-  [{ groups: 9999, versionOfC: 12 }, undefined],
-  [{ groups: 10_000, versionOfC: 12 }, "more than 10000 groups need release 0.12.0 on every host: upgrade c"],
 ])("%o", (state, message) => {
   const capacity = new Capacity(hostWith(state), 100_000);
   const refusal = { code: "overloaded", outcome: "not-executed", message: expect.stringContaining(message ?? "") };
@@ -43,11 +40,6 @@ test("a full host does not matter to a group without it, and each pending name c
     end(notExecuted("timeout", "no leader"));
   }
   expect(capacity.reserve("second", [B, C])).toBeTypeOf("function");
-});
-
-test("an older host is reported once there are more groups than it can open", () => {
-  expect(warningOfOlderHosts(hostWith({ groups: 10_000, versionOfC: 12 }).root)).toBeNull();
-  expect(warningOfOlderHosts(hostWith({ groups: 10_001, versionOfC: 12 }).root)).toMatch(/upgrade c$/);
 });
 
 test("a host that only creates groups learns that another is full, and that it no longer is", () => {

@@ -1,7 +1,5 @@
 /** A new group serves promptly, and a host's calls report their own outcomes while it starts. */
 import { describe, expect, test } from "vitest";
-import { firstCandidateOf } from "../../../src/runtime/group/leadership/first-candidate.js";
-import { rankOf } from "../../../src/runtime/group/leadership/rank.js";
 import { Fleet } from "./fleet.js";
 import { RecoveryWorld, upTo } from "./recovery-world.js";
 
@@ -32,19 +30,6 @@ describe("the first leader", () => {
       expect(new Set(statuses.map(({ leader }) => leader?.name)).size).toBe("b" in priorities ? 1 : 3 - down.length);
     },
   );
-
-  test("is chosen as in earlier releases while one of them votes", () => {
-    const { founding, number, options, running } = new Fleet("abc", 1).node("a", "g0");
-    const voters = founding?.voters ?? [];
-    const choose = (group: number, version: number) => {
-      const hostProcess = { isDown: () => false, priorityOf: () => 1, peers: { helloOf: () => ({ version }) } } as never;
-      return running && firstCandidateOf({ founding, number: group, options, hostProcess }, running.raft);
-    };
-    for (const group of upTo(6).map((offset) => number + offset)) {
-      expect(choose(group, 12)).toBe(voters[group % 3]);
-      expect(choose(group, 13)).toBe(voters.toSorted((a, b) => rankOf(group, b) - rankOf(group, a))[0]);
-    }
-  });
 });
 
 describe("while a host cannot start a new group", () => {

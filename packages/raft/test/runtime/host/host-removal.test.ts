@@ -18,7 +18,6 @@ test.each([
   ["only the old half lists it", { a: report("ac", { votersOutgoing: ["a", "b", "c"] }), b: [], c: [] }, "weakened"],
   ["a voter is gone", { a: report("abc"), b: [] }, "stranded"],
   ["a voter has failed", { a: report("abc"), b: [], c: report("abc", { isRunning: false }) }, "stranded"],
-  ["a voter runs an older release", { a: report("abc"), b: [], c: null }, "weakened"],
   ["the quorum is lost, but can return without it", { a: report("abc") }, "weakened"],
   ["the quorum is lost, and cannot return without it", { b: report("bcx") }, "stranded"],
   ["it has failed in a group that needs it", { b: report("bc", { isRunning: false }), c: [] }, "stranded"],

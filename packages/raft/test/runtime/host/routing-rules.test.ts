@@ -11,7 +11,7 @@ import {
 } from "../../../src/runtime/host/routing/rules.js";
 
 it("a call goes to the first host that is up and has not been tried", () => {
-  const states: Record<string, HostState> = { a: "down", b: "closing", c: "older", d: "up", e: "up" };
+  const states: Record<string, HostState> = { a: "down", b: "closing", c: "down", d: "up", e: "up" };
   const choose = (tried: string) => chooseHost("abcde", new Set(tried), (host) => states[host] ?? "down");
   expect(["", "d", "de"].map(choose)).toEqual(["d", "e", null]);
 });

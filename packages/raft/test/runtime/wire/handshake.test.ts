@@ -9,6 +9,7 @@ import {
   encodeAccepted,
   encodeOpening,
   encodeRefused,
+  encodeRepeat,
   HandshakeReader,
   MAX_HANDSHAKE_BYTES,
   PROTOCOL_VERSIONS,
@@ -21,6 +22,9 @@ const HELLO: Hello = {
   name: "anna",
   incarnation: 0xfedc_ba98_7654_3210n,
   boot: 7,
+  address: "h:1",
+  zone: "z",
+  processId: 9n,
   founders: [
     { name: "anna", incarnation: 0xfedc_ba98_7654_3210n },
     { name: "bert", incarnation: 2n },
@@ -103,6 +107,9 @@ describe("the handshake", () => {
       0,
       0,
       0,
+      ...[3, 0, 104, 58, 49],
+      ...[1, 0, 122],
+      ...[9, 0, 0, 0, 0, 0, 0, 0],
     ];
     expect(Array.from(bytes)).toEqual(
       Array.from(envelope(1, PROTOCOL_VERSIONS.min, PROTOCOL_VERSIONS.max, Uint8Array.from(body))),
@@ -123,8 +130,13 @@ describe("the handshake", () => {
       boot: Number.MAX_SAFE_INTEGER,
       founders: [],
     };
-    for (const version of [5, 6, 7])
-      expect(decodeResponse(envelopeOf(encodeAccepted(version, other)))).toEqual({ ...other, version });
+    expect(decodeResponse(envelopeOf(encodeAccepted(14, other)))).toEqual({
+      ...other,
+      address: "",
+      zone: "",
+      processId: 0n,
+      version: 14,
+    });
     expect(() => decodeResponse(envelopeOf(encodeRefused("not now")))).toThrow("it rejected this node: not now");
   });
 
@@ -159,15 +171,17 @@ describe("versions", () => {
   test("a caller that supports only newer versions gets a readable rejection, whatever its body", () => {
     expect(opening(envelope(1, 97, 99, Uint8Array.of(1, 2, 3)))).toEqual({
       ok: false,
-      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 5 to 14: upgrade this node first",
+      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 14: upgrade this node first",
     });
   });
 
-  test("a caller that is too old is told to upgrade", () => {
-    expect(opening(encodeOpening("main", HELLO), { min: 97, max: 98 })).toEqual({
-      ok: false,
-      reason: "the caller speaks peer protocol version 5 to 14, but this node speaks 97 to 98: upgrade the caller first",
-    });
+  test("only an opening that offers both a version that is too old and a supported one is repeated", () => {
+    const repeated = (min: number, max: number, kind = 1) => {
+      const request = encodeRepeat(envelopeOf(envelope(kind, min, max, Uint8Array.of(1, 2, 3))));
+      return request && envelopeOf(request).versions;
+    };
+    expect([repeated(5, 14), repeated(5, 99)]).toEqual(Array(2).fill({ min: 14, max: 14 }));
+    expect([repeated(5, 13), repeated(14, 14), repeated(14, 99), repeated(5, 14, 2)]).toEqual([null, null, null, null]);
   });
 
   test("the highest common version is chosen", () => {
@@ -177,19 +191,13 @@ describe("versions", () => {
     expect(opening(bytes, { min: 1, max: 3 })).toMatchObject({ ok: true, value: { hello: { version: 3 } } });
   });
 
-  test("version 5 is chosen with a node that offers 1 to 5, whichever side dials", () => {
-    const range = { min: 1, max: 5 };
-    expect(opening(encodeOpening("main", HELLO, range))).toMatchObject({ ok: true, value: { hello: { version: 5 } } });
-    expect(opening(encodeOpening("main", HELLO), range)).toMatchObject({ ok: true, value: { hello: { version: 5 } } });
-    expect(answer(encodeAccepted(5, HELLO))).toMatchObject({ ok: true, value: { version: 5 } });
-  });
-
   test("a rejection from a newer version can be parsed", () => {
     const words = Uint8Array.from("too old", (letter) => letter.charCodeAt(0));
-    expect(answer(envelope(3, 7, 9, words))).toEqual({ ok: false, reason: "it rejected this node: too old" });
+    expect(answer(envelope(3, 97, 99, words))).toEqual({ ok: false, reason: "it rejected this node: too old" });
   });
 
   test("a version that was not offered is rejected", () => {
+    expect(answer(encodeAccepted(13, HELLO))).toEqual({ ok: false, reason: "it chose version 13, which was not offered" });
     expect(answer(encodeAccepted(97, HELLO))).toEqual({ ok: false, reason: "it chose version 97, which was not offered" });
   });
 });
@@ -210,8 +218,8 @@ describe("rejections", () => {
   });
 
   test("a reason that is not valid text, or is too long, is rejected", () => {
-    expect(reported(envelope(3, 1, 1, Uint8Array.of(0xff)))).toContain("is malformed");
-    expect(reported(envelope(3, 1, 1, new Uint8Array(1025).fill(97)))).toContain("is malformed");
+    expect(reported(envelope(3, 14, 14, Uint8Array.of(0xff)))).toContain("is malformed");
+    expect(reported(envelope(3, 14, 14, new Uint8Array(1025).fill(97)))).toContain("is malformed");
   });
 });
 
@@ -257,8 +265,14 @@ describe("invalid input", () => {
     ["a name that is not UTF-8", (body) => bytesOf(body.subarray(0, 19), Uint8Array.of(0xc0, 0x80, 97, 97), body.subarray(23))],
     ["half a surrogate pair", (body) => bytesOf(body.subarray(0, 19), Uint8Array.of(0xed, 0xa0, 0x80, 97), body.subarray(23))],
     ["a boot number above 2^53", (body) => bytesOf(body.subarray(0, 31), new Uint8Array(8).fill(0xff), body.subarray(39))],
-    ["initial members out of order", (body) => bytesOf(body.subarray(0, 40), body.subarray(54), body.subarray(40, 54))],
-    ["a duplicate initial member", (body) => bytesOf(body.subarray(0, 40), body.subarray(40, 54), body.subarray(40, 54))],
+    [
+      "initial members out of order",
+      (body) => bytesOf(body.subarray(0, 40), body.subarray(54, 68), body.subarray(40, 54), body.subarray(68)),
+    ],
+    [
+      "a duplicate initial member",
+      (body) => bytesOf(body.subarray(0, 40), body.subarray(40, 54), body.subarray(40, 54), body.subarray(68)),
+    ],
     [
       "too many initial members",
       (body) =>
@@ -266,12 +280,13 @@ describe("invalid input", () => {
           body.subarray(0, 39),
           Uint8Array.of(16),
           ...Array.from({ length: 16 }, (_, index) => Uint8Array.of(1, 0, 97 + index, 0, 0, 0, 0, 0, 0, 0, 0)),
+          body.subarray(68),
         ),
     ],
   ])("a body with %s is rejected, and the caller is told why", (_, change) => {
     const body = envelopeOf(encodeOpening("main", HELLO)).body;
     const reason = expect.stringContaining("is malformed");
-    expect(opening(envelope(1, 5, 5, change(body)))).toMatchObject({ ok: false, reason });
+    expect(opening(envelope(1, 14, 14, change(body)))).toMatchObject({ ok: false, reason });
   });
 
   test("every flipped bit is detected", () => {
@@ -287,7 +302,7 @@ describe("invalid input", () => {
     const good = envelopeOf(encodeOpening("main", HELLO)).body;
     for (let round = 0; round < 5000; round += 1) {
       const body = round % 2 === 0 ? randomBytes(random, random() % 100) : flipBit(good, random() % (good.length * 8));
-      const whole = envelope(1 + (random() % 3), 5, 5, body);
+      const whole = envelope(1 + (random() % 3), 14, 14, body);
       for (const read of [opening(whole), answer(whole)]) if (!read.ok) expect(read.reason).toMatch(/^(its?|the caller('s)?) /);
     }
   });

@@ -1,6 +1,6 @@
 /**
  * Hosts without any fault, under random patterns of commands and reads. Groups wake and quiesce all the time, and the promise is that
- * nobody notices: no election timer expires, and every call succeeds. The other checks cover what only a fault or an older release would
+ * nobody notices: no election timer expires, and every call succeeds. The other checks cover what only a fault would
  * turn into an election (src/core/replication/quiescence.ts).
  */
 import type { Message } from "../../../src/core/index.js";

@@ -120,8 +120,8 @@ export const CLIENT_JOBS: readonly Mutant[] = [
     {
       id: "CJ02",
       title: "a process that has missed an attempt retries the next one early",
-      find: "if (seen.is === last.is && runIdOf(seen.record) === runIdOf(last.record)) return;",
-      replace: "if (seen.is === last.is) return;",
+      find: "seen.is === last?.is && runIdOf(seen.record) === runIdOf(last.record)) return;",
+      replace: "seen.is === last?.is) return;",
       caughtBy: { file: "client/schedule" },
     },
     {

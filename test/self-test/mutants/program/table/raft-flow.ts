@@ -90,14 +90,6 @@ export const FLOW: readonly Mutant[] = [
       caughtBy: { file: "sim/slow/within-capacity", test: "slow disks" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/admission/run-cost-notes.ts", "runtime/admission", [
-    {
-      id: "OV09",
-      title: "an earlier leader's cost limits commands under a leader of an older release",
-      find: "this.#run.cost = ZERO_COST;",
-      replace: "void ZERO_COST;",
-    },
-  ]),
   ...bugsIn("packages/raft/src/runtime/group/sessions/client-session.ts", "sim/slow/overload", [
     {
       id: "OV07",

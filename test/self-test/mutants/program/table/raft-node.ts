@@ -88,8 +88,8 @@ export const NODE: readonly Mutant[] = [
     {
       id: "ND28",
       title: "a payload is freed while a socket is still writing it",
-      find: "this.hasQueued || (this.#socket?.writableLength ?? 0) > 0;",
-      replace: "this.hasQueued;",
+      find: "this.#queue.length > 0 || (this.#socket?.writableLength ?? 0) > 0;",
+      replace: "this.#queue.length > 0;",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/driver.ts", "runtime/closing", [

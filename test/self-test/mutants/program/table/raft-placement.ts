@@ -23,12 +23,12 @@ export const PLACEMENT: readonly Mutant[] = [
       replace: "note !== null && note.replicas",
     },
   ]),
-  ...bugsIn(`${RUNTIME}/process/transport-events.ts`, ADOPTION, [
+  ...bugsIn(`${RUNTIME}/process/transport-events.ts`, "runtime/strangers", [
     {
       id: "PM03",
-      title: "an earlier release takes part through a connection that was already open",
-      find: "if (this.#parts.manyGroups?.refusalOf?.(hello) == null)",
-      replace: "",
+      title: "an earlier release takes part through a custom transport",
+      find: "if (!(version >= PROTOCOL_VERSIONS.min))",
+      replace: "if (version < 0)",
     },
   ]),
   ...bugsIn(`${RUNTIME}/host/group-list.ts`, RECORD, [

@@ -270,8 +270,8 @@ export const RECOVERY: readonly Mutant[] = [
     {
       id: "BK43",
       title: "a host's removal checks only the local groups",
-      find: "else if (peers.send(connection, encodeNote(0, note))) partial.set(id, []);",
-      replace: "else complete.set(id, []);",
+      find: "if (peers.send(connection, encodeNote(0, requestFor(groups, requestId)))) partial.set(id, []);",
+      replace: "if (requestFor(groups, requestId)) complete.set(id, []);",
     },
     {
       id: "BK44",

@@ -4,7 +4,7 @@
  */
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
-import { encodeNote, RUN_COST_SINCE } from "../../wire/payload.js";
+import { encodeNote } from "../../wire/payload.js";
 import type { GroupContext } from "../context.js";
 import { type Cost, type CostEstimate, ZERO_COST } from "./cost.js";
 
@@ -27,21 +27,15 @@ export class RunCostNotes {
   /** Called ahead of each message, so that a note wakes nobody. */
   sending(to: MemberId): void {
     const { cost } = this.#run;
-    if (cost === ZERO_COST) return;
+    if (cost === ZERO_COST || this.#raft.role !== "leader") return;
     const { peers } = this.#group.hostProcess;
-    if (this.#raft.role !== "leader") {
-      // A leader of an older release would never correct its predecessor's figure.
-      if (to === this.#raft.leaderId && (peers.helloOf(to)?.version ?? RUN_COST_SINCE) < RUN_COST_SINCE)
-        this.#run.cost = ZERO_COST;
-      return;
-    }
     if (cost !== this.#cost) this.#notified.clear();
     this.#cost = cost;
     const connection = this.#notified.has(to) ? null : peers.connectionTo(to, "main");
     if (connection === null) return;
     this.#notified.add(to);
     const note = { kind: "runCost", mean: Math.round(cost.mean), proven: Math.round(cost.proven) } as const;
-    if (peers.speaks(connection, RUN_COST_SINCE)) peers.send(connection, encodeNote(this.#group.number, note));
+    peers.send(connection, encodeNote(this.#group.number, note));
   }
 
   received(from: MemberId, cost: Cost): void {

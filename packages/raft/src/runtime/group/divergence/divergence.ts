@@ -15,7 +15,7 @@ import type { Divergence, NodeEvent } from "../../api/node.js";
 import type { CommittedEntry, Results } from "../../api/state-machine.js";
 import { memberName } from "../../member-id.js";
 import type { DivergenceNote, Mismatch, ResultRun } from "../../wire/notes.js";
-import { encodeNote, MACHINE_NOTES_SINCE, MAX_MISMATCHES } from "../../wire/payload.js";
+import { encodeNote, MAX_MISMATCHES } from "../../wire/payload.js";
 import type { GroupContext } from "../context.js";
 import { BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "./applied-checksums.js";
 import { areComparable, ResultChecksums, UNKNOWN } from "./result-checksums.js";
@@ -149,14 +149,12 @@ export class DivergenceDetection {
 
   // ---- Every member ----
 
-  /** Returns false if the note was not sent, for example because the member runs an earlier release. */
+  /** Returns false if the note was not sent. */
   #send(to: MemberId, note: DivergenceNote): boolean {
     const { hostProcess, number } = this.#group;
     const { peers } = hostProcess;
     const connection = peers.connectionTo(to, "main");
-    return (
-      connection !== null && peers.speaks(connection, MACHINE_NOTES_SINCE) && peers.send(connection, encodeNote(number, note))
-    );
+    return connection !== null && peers.send(connection, encodeNote(number, note));
   }
 
   #adopt(mismatches: readonly Mismatch[]): void {

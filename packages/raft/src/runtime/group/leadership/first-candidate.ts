@@ -3,7 +3,6 @@ import { NO_CONFIGURATION } from "../../../core/membership/configuration.js";
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
-import { LIFECYCLE_SINCE } from "../../wire/payload.js";
 import type { GroupContext } from "../context.js";
 import { rankOf } from "./rank.js";
 
@@ -18,9 +17,6 @@ export function firstCandidateOf(
   if (founding === null) return null;
   const up = voters.filter((id) => id === own || !hostProcess.isDown(id));
   if (!hasQuorum({ ...NO_CONFIGURATION, voters }, (id) => up.includes(id))) return null;
-  // Older releases choose by the group's number. If the voters disagreed, each might wait for another.
-  if (up.some((id) => (hostProcess.peers.helloOf(id)?.version ?? LIFECYCLE_SINCE) < LIFECYCLE_SINCE))
-    return founding.voters[number % founding.voters.length] ?? null;
   const priorityOf = (id: MemberId): number => (id === own ? options.priority : (hostProcess.priorityOf(id) ?? 1));
   return up.sort((a, b) => priorityOf(b) - priorityOf(a) || rankOf(number, b) - rankOf(number, a))[0] ?? null;
 }

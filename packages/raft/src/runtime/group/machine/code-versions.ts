@@ -9,12 +9,12 @@
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
 import type { CodeVersion } from "../../api/executor.js";
-import { encodeNote, MACHINE_NOTES_SINCE } from "../../wire/payload.js";
+import { encodeNote } from "../../wire/payload.js";
 import type { GroupContext } from "../context.js";
 
 const UNVERSIONED: CodeVersion = { version: 0, allowed: 0 };
-/** The first peer protocol version whose members apply entry format 2. It adds nothing else. */
-const ENTRY_FORMAT_2_SINCE = 10;
+/** The newest format of log entries that every supported peer protocol version can apply. */
+const ENTRY_FORMAT = 2;
 
 type Context = Pick<GroupContext, "clock" | "hostProcess" | "number" | "options">;
 
@@ -29,7 +29,7 @@ export class CodeVersions {
   constructor(group: Context, raft: Raft, own: CodeVersion = UNVERSIONED) {
     this.#group = group;
     this.#raft = raft;
-    this.#own = { ...own, entryFormat: 2 };
+    this.#own = { ...own, entryFormat: ENTRY_FORMAT };
   }
 
   /** Sends the announcement ahead of a message to the leader. It is repeated, because a lost connection may drop it. */
@@ -44,8 +44,7 @@ export class CodeVersions {
     if (connection === null) return;
     this.#sentTerm = currentTerm;
     this.#sentAt = now;
-    if (peers.speaks(connection, MACHINE_NOTES_SINCE))
-      peers.send(connection, encodeNote(number, { kind: "codeVersion", code: this.#own }));
+    peers.send(connection, encodeNote(number, { kind: "codeVersion", code: this.#own }));
   }
 
   record(from: MemberId, boot: number, code: CodeVersion): void {
@@ -60,8 +59,7 @@ export class CodeVersions {
     if (member === this.#raft.id) return this.#own;
     const hello = this.#group.hostProcess.peers.helloOf(member);
     if (hello === null) return null;
-    if (hello.version < MACHINE_NOTES_SINCE) return UNVERSIONED;
     const known = this.#announced.get(member);
-    return known?.boot === hello.boot ? { ...known.code, entryFormat: hello.version < ENTRY_FORMAT_2_SINCE ? 1 : 2 } : null;
+    return known?.boot === hello.boot ? { ...known.code, entryFormat: ENTRY_FORMAT } : null;
   }
 }

@@ -17,7 +17,7 @@ import { GROUP } from "../../log/group-log.js";
 import { memberName, memberOf } from "../../member-id.js";
 import type { Hello, PeerAddress } from "../../ports.js";
 import type { Moved } from "../../wire/notes.js";
-import { encodeNote, MOVED_SINCE } from "../../wire/payload.js";
+import { encodeNote } from "../../wire/payload.js";
 import type { GroupPeers } from "../context.js";
 
 interface Claim {
@@ -173,7 +173,7 @@ export class MovedMembers {
   }
 
   #send(peer: string, moved: Moved): void {
-    if (this.#peers.speaks(peer, MOVED_SINCE)) this.#peers.send(peer, encodeNote(this.#group, { kind: "moved", moved }));
+    this.#peers.send(peer, encodeNote(this.#group, { kind: "moved", moved }));
   }
 
   /** The moves that this node can confirm: its own, and those of members that it has reached at their announced addresses. */

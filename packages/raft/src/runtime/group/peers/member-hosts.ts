@@ -1,7 +1,6 @@
 /** Tells a group's core when the hosts of its members were last heard from (core/replication/live-hosts.ts). */
 import type { HostMonitor } from "../../../core/replication/live-hosts.js";
 import type { MemberId, Micros } from "../../../core/types.js";
-import { LIVE_HOSTS_SINCE } from "../../wire/payload.js";
 import type { ProcessServices } from "../context.js";
 
 type Monitor = Pick<ProcessServices, "handledThrough" | "heardAt" | "isDown" | "peers">;
@@ -32,8 +31,8 @@ export class MemberHosts implements HostMonitor {
   }
 
   heardAt(member: MemberId): Micros | null {
-    const version = this.#process.peers.helloOf(member)?.version ?? 0;
-    return version < LIVE_HOSTS_SINCE || this.#troubles?.has(member) === true ? null : this.#process.heardAt(member);
+    const isConnected = this.#process.peers.helloOf(member) !== null;
+    return !isConnected || this.#troubles?.has(member) === true ? null : this.#process.heardAt(member);
   }
 
   handledThrough(member: MemberId): Micros {

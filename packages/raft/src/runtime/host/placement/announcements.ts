@@ -4,7 +4,7 @@
  */
 import type { MemberId, Micros } from "../../../core/types.js";
 import type { PlacementNote } from "../../wire/notes.js";
-import { encodeNote, PLACEMENT_SINCE } from "../../wire/payload.js";
+import { encodeNote } from "../../wire/payload.js";
 import { electionTimeouts, hostsOf, ownIdOf, type Root } from "../host-view.js";
 
 export class Announcements {
@@ -40,7 +40,7 @@ export class Announcements {
   connected(name: string): void {
     const { peers } = this.#root.hostProcess;
     const own = this.#describe();
-    if (own !== null && peers.speaks(name, PLACEMENT_SINCE)) peers.send(name, encodeNote(0, own));
+    if (own !== null) peers.send(name, encodeNote(0, own));
   }
 
   /** Announces with the next tick. */
@@ -59,6 +59,6 @@ export class Announcements {
     this.#own = this.#describe();
     if (this.#own === null) return;
     const payload = encodeNote(0, this.#own);
-    for (const { name } of peers.connected) if (peers.speaks(name, PLACEMENT_SINCE)) peers.send(name, payload);
+    for (const { name } of peers.connected) peers.send(name, payload);
   }
 }

@@ -73,6 +73,6 @@ function isQuorumOfEitherHalf(report: GroupReport, counts: (id: MemberId) => boo
 function latestIn(survey: Survey): ReadonlyMap<number, GroupReport> {
   const latest = new Map<number, GroupReport>();
   for (const reports of survey.values())
-    for (const report of reports ?? []) latest.set(report.group, laterOf(latest.get(report.group), report));
+    for (const report of reports) latest.set(report.group, laterOf(latest.get(report.group), report));
   return latest;
 }

@@ -34,7 +34,7 @@ const CAUSES = {
   failed: "this host has failed",
   removed: "this host was removed",
 };
-const WHY_NOT = { down: "it is down", closing: "it is closing", older: "its release does not support routes: upgrade it" };
+const WHY_NOT = { down: "it is down", closing: "it is closing" };
 
 export interface CallParts {
   readonly root: Root;

@@ -2,7 +2,6 @@
 import type { MemberId } from "../../../core/types.js";
 import { isSameProcess, memberName } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
-import { ROUTES_SINCE } from "../../wire/routed-notes.js";
 import type { GroupRecord } from "../group-files.js";
 import { type HostView, hostsOf, listOf, ownIdOf, placementOf } from "../host-view.js";
 import { votersOf } from "../placement/placement.js";
@@ -52,7 +51,6 @@ export class Candidates {
     if (id === ownIdOf(root)) return "up";
     const hello = root.hostProcess.peers.helloOf(id);
     if (hello === null || root.hostProcess.isDown(id)) return "down";
-    if (hello.version < ROUTES_SINCE) return "older";
     const closing = this.closing.get(id);
     return closing !== undefined && isSameProcess(closing, hello) ? "closing" : "up";
   };

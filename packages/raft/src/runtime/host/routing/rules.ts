@@ -6,8 +6,8 @@ import type { RaftError } from "../../api/errors.js";
 /** A `watch` is a query that its replica holds until the result changes. It has no deadline. */
 export type CallKind = "command" | "query" | "watch";
 
-/** What a caller knows of another host. `older` is a release without routes. */
-export type HostState = "up" | "down" | "closing" | "older";
+/** What a caller knows of another host. */
+export type HostState = "up" | "down" | "closing";
 
 /** A call waits this many election timeouts for a replica without a leader, for a host that is down, or for a query's result. */
 export const PATIENCE_TIMEOUTS = 2;

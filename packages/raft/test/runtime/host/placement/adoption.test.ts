@@ -6,12 +6,10 @@ import type { Directory } from "../../../../src/runtime/process/data-directory.j
 import { readIdentity } from "../../../../src/runtime/process/identity.js";
 import type { ProcessResources } from "../../../../src/runtime/process/process-resources.js";
 import { runTask } from "../../../../src/runtime/task.js";
-import { encodeNote } from "../../../../src/runtime/wire/payload.js";
 import { CHANGE } from "../recovery-world.js";
 import { PlacedHosts } from "./placed-hosts.js";
 
 const placement = { replicas: 3 };
-const processOf = (world: PlacedHosts, name: string) => world.at(name).host.root.hostProcess as ProcessResources;
 
 function isMarkedOnDisk(world: PlacedHosts, name: string): boolean {
   world.kill(name);
@@ -66,18 +64,6 @@ test("a host that cannot mark its directory keeps the number from being recorded
   expect(world.api("a").status().host.warnings.join()).toContain("the data directories of c have not been upgraded");
   world.at("c").virtualDisk.faults.full = false;
   world.settle();
-});
-
-test("a marked host refuses an earlier release, even on a connection that is already open", () => {
-  const world = new PlacedHosts("abc");
-  const { transportEvents } = processOf(world, "a");
-  const hello = processOf(world, "b").transportEvents.hello();
-  expect(transportEvents.greet({ ...hello, version: 13 })).toMatch(/^b runs release 0.12.0 or earlier.*: upgrade b$/);
-  const counts = [13, 14].map((version) => {
-    transportEvents.received({ ...hello, version }, "main", encodeNote(0, { kind: "replicaCount", count: 77 }));
-    return world.at("a").host.surveys.replicaCounts.get(world.idOf("b"));
-  });
-  expect(counts).toEqual([undefined, 77]);
 });
 
 test("a host that joins without the option marks its directory, and follows the cluster", () => {
