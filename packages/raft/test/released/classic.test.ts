@@ -30,10 +30,11 @@ const booking = (seat: number, note: string | null = null) => ({
 });
 type Booking = ReturnType<typeof booking>;
 
+const sold: Record<string, number> = {};
 const seats = defineMachine({
   version: 1,
   strict: true,
-  initial: { seats: new Map<string, Booking>(), tags: new Set<string>(), total: 0n, sold: {} as Record<string, number> },
+  initial: { seats: new Map<string, Booking>(), tags: new Set<string>(), total: 0n, sold },
   commands: {
     book(state, id: string, details: Booking) {
       if (state.seats.has(id)) throw new Rejection("taken");

@@ -32,10 +32,12 @@ test.each([13, undefined])("a peer is refused with the upgrade step if a custom 
   );
 });
 
-test("a peer speaks a protocol version only while it is connected", () => {
+test("a peer speaks a protocol version only once it is connected", () => {
   const { peers } = harness.host.hostProcess;
-  expect([PROTOCOL_VERSION, PROTOCOL_VERSION + 1].map((version) => peers.speaks("b", version))).toEqual([true, false]);
-  expect(peers.speaks("d", PROTOCOL_VERSION)).toBe(false);
+  const spoken = () => [PROTOCOL_VERSION, PROTOCOL_VERSION + 1].map((version) => peers.speaks("d", version));
+  expect(spoken()).toEqual([false, false]);
+  dialed("d", hello("d", 4n));
+  expect(spoken()).toEqual([true, false]);
 });
 
 /** Runs a membership change as far as it can proceed without help from other nodes. */
