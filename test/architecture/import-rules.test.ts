@@ -72,7 +72,11 @@ describe("the import rules", () => {
       'import { d } from "../../platform/disk/disk.js";',
       "raft/runtime may not import raft/platform",
     ],
-    ["packages/raft/src/check/history.ts", 'import type { A } from "../core/types.js";', "raft/check may not import raft/core"],
+    [
+      "packages/raft/src/check/history.ts",
+      'import type { A } from "../runtime/ports.js";',
+      "raft/check may not import raft/runtime",
+    ],
     ["packages/raft/src/sim/world.ts", 'import { d } from "../platform/disk/disk.js";', "raft/sim may not import raft/platform"],
     ["packages/raft/src/platform/disk/disk.ts", 'import { lodash } from "lodash";', "lodash is no dependency"],
     ["packages/raft/src/platform/disk/disk.ts", 'import { open } from "fs";', "fs is no dependency"],

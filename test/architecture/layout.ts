@@ -56,7 +56,8 @@ export const RULES: Readonly<Record<Folder, Rule>> = {
   // Only for the async contexts.
   "raft/machine": { imports: ["raft/platform"], node: true },
   raft: { imports: ["raft/machine"] },
-  "raft/check": { imports: [] },
+  // Only for the check of option names.
+  "raft/check": { imports: ["raft/core"] },
   "raft/sim": { imports: ["raft/core", "raft/runtime", "raft/check"] },
   "raft/testing": { imports: ["raft", "raft/sim"], node: true },
   "quorate/protocol": { imports: [], importsTypes: ["raft/core"] },

@@ -15,7 +15,7 @@
  * `connect` provides the same API for a remote cluster, and `openServer` runs a server for etcd clients.
  */
 import type { Alarm, RaftNode } from "@quorate/raft";
-import { detached } from "@quorate/raft/internal";
+import { detached, isRecord } from "@quorate/raft/internal";
 import type { Codec } from "./client/index.js";
 import type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
 import type { Readiness, ServerOptions } from "./server/index.js";
@@ -144,7 +144,7 @@ export function openStore<Value, Input = Value>(
   options: StoreOptions<Value, Input> & { readonly codec: Codec<Value, Input> },
 ): Promise<EmbeddedStore<Value, Input>>;
 export async function openStore(options: StoreOptions<unknown>): Promise<EmbeddedStore<unknown>> {
-  const given = snapshotOf(options, INHERITED_BY_STORE);
+  const given = snapshotOf(options);
   return detached(async () => (await import("./embedded/index.js")).openStore(given));
 }
 
@@ -165,25 +165,14 @@ export async function openStore(options: StoreOptions<unknown>): Promise<Embedde
  * ```
  */
 export async function openServer(options: ServerOptions): Promise<QuorateServer> {
-  const given = snapshotOf(options, INHERITED_BY_SERVER);
+  const given = snapshotOf(options);
   return detached(async () => (await import("./server/index.js")).openServer(given));
 }
 
-/**
- * The options that may be inherited, such as getters of a configuration class. Losing one could split a cluster or disable TLS.
- * Earlier releases ignored the others, and reading them now could change the identity of an existing cluster.
- */
-const INHERITED = ["name", "discover", "secret"];
-const INHERITED_BY_STORE = [...INHERITED, "cluster", "codec", "signal"];
-const INHERITED_BY_SERVER = [
-  ...INHERITED,
-  ...["listenPeer", "peerAddress", "peerTls", "listenClient", "advertiseClient", "clientTls"],
-  ...["memoryBytes", "quotaBytes", "autoCompaction"],
-];
-
 /** A caller may reuse its options object for the next member before the import has finished. */
-function snapshotOf<Options>(options: Options, inherited: readonly string[]): Options {
-  if (typeof options !== "object" || options === null || Array.isArray(options)) return options;
-  const entries = inherited.filter((name) => name in options).map((name) => [name, Reflect.get(options, name)] as const);
-  return { ...Object.fromEntries(entries), ...options };
+function snapshotOf<Options>(options: Options): Options {
+  if (!isRecord(options)) return options;
+  if (Object.getPrototypeOf(options) === Object.prototype) return { ...options };
+  // An inherited option may be a getter of a configuration class, which must run on the original object.
+  return Object.setPrototypeOf({ ...options }, new Proxy(options, { get: (original, name) => Reflect.get(original, name) }));
 }

@@ -3,6 +3,7 @@
  * entry point can change in any release.
  */
 export { matchAcrossCopies } from "./core/error-identity.js";
+export { isRecord, nearestName } from "./core/option-names.js";
 export { describeCommand, listChanges } from "./machine/versioned/entries.js";
 export { publishFile, sampleData } from "./offline.js";
 // The main entry point also loads `defineMachine`, which a server does not need.
@@ -29,6 +30,7 @@ export { bound, capture, detached, isOwnScope } from "./platform/process/async-c
 export { timersStayFrozen, waitInRealTime } from "./platform/process/fake-timers.js";
 export { freeBuffer } from "./platform/process/free-buffer.js";
 export { startWorker } from "./platform/process/start-worker.js";
+export { TIME } from "./platform/process/time-option.js";
 export { listenOptions } from "./platform/tcp/address.js";
 export { rotatingLookup } from "./platform/tcp/dial.js";
 export { isLoopbackByName } from "./platform/tcp/loopback-name.js";
@@ -47,7 +49,6 @@ export { WITHOUT_COMMITS } from "./runtime/api/event-stream.js";
 export {
   checkOptionNames,
   conflictingOptions,
-  editDistance,
   invalid,
   invalidOption,
   invalidValue,
@@ -55,25 +56,27 @@ export {
   shownPath,
 } from "./runtime/api/given-options.js";
 export { interruptible } from "./runtime/api/interruptible.js";
-export { parseCluster } from "./runtime/api/member-options.js";
+export { parseCluster, readMemberOptions } from "./runtime/api/member-options.js";
 export { URGENT_CALLER } from "./runtime/api/node-call-options.js";
 export type { Founder } from "./runtime/api/node-options.js";
 export {
   asNumber,
   BOOLEAN,
-  coercing,
+  checkedLater,
   FUNCTION,
-  ignoring,
-  nullable,
   numberFrom,
   type OptionRule,
   type OptionRules,
+  oneOf,
   orInfinity,
+  readOption,
   readOptions,
+  SIGNAL,
   STRING,
   wholeFrom,
+  withMethods,
 } from "./runtime/api/option-rules.js";
-export { checkAddress, checkName, NUMERIC_OPTIONS } from "./runtime/api/options.js";
+export { checkAddress, checkName, checkTlsPolicy, NUMERIC_OPTIONS } from "./runtime/api/options.js";
 export { isEveryAddress } from "./runtime/api/reachable-address.js";
 export { checkSecret } from "./runtime/api/secret.js";
 export { type ErrorSubject, type OptionNamer, StructuredError, type Wording } from "./runtime/api/structured-error.js";

@@ -3,8 +3,19 @@
  * they cannot run while a node is using it.
  */
 import { createClock, createDisk, createRandom, locateFile } from "./platform/index.js";
+import { checkFactory } from "./runtime/api/machine-factory.js";
+import { BOOLEAN, FUNCTION, numberFrom, objectOf, readOption, readOptions, STRING } from "./runtime/api/option-rules.js";
 import type { BackupSummary } from "./runtime/group/snapshots/backup-file.js";
 import type { Disk, StateMachine } from "./runtime/index.js";
+import {
+  checkPaths,
+  checkRewrite,
+  INITIAL_MEMBER,
+  PROGRESS,
+  readNewCluster,
+  readRecoveryRequest,
+  STREAM,
+} from "./runtime/offline/arguments.js";
 import type { Fill } from "./runtime/offline/backup.js";
 import {
   backUpDirectory as backUpOnDisk,
@@ -81,11 +92,14 @@ function promised<T>(body: () => Task<T>): Promise<T> {
  * Reports the contents of a stopped node's data directory and any damage, without modifying it. `entries` selects the range of
  * log entries whose data is included, and `group` selects one of a host's groups.
  */
-export function inspectDirectory(
+export async function inspectDirectory(
   directory: string,
   entries: { readonly from: number; readonly to: number } | null = null,
   group?: string,
 ): Promise<ScannedDirectory> {
+  checkPaths({ directory });
+  if (entries !== null) entries = readOption("entries", objectOf("entries", { from: numberFrom(0), to: numberFrom(0) }), entries);
+  if (group !== undefined) readOption("group", STRING, group);
   const disk = createDisk(directory);
   const keeps = (index: number): boolean => entries !== null && index >= entries.from && index <= entries.to;
   return promised(() => lookingAt(disk, () => scanDirectory(disk, keeps, group)));
@@ -99,15 +113,14 @@ export async function sampleData(path: string): Promise<DataSample> {
 }
 
 /** Backs up a stopped node's data directory to a new file. For a host, `group` names the group to back up. */
-export function backUpDirectory(
+export async function backUpDirectory(
   directory: string,
   file: string,
-  {
-    uncommitted = false,
-    group,
-    ...options
-  }: { readonly uncommitted?: boolean; readonly group?: string | undefined } & ProgressOptions = {},
+  options: { readonly uncommitted?: boolean; readonly group?: string | undefined } & ProgressOptions = {},
 ): Promise<DirectoryBackup> {
+  checkPaths({ directory, file });
+  options = readOptions("backUpDirectory", { ...PROGRESS, uncommitted: BOOLEAN, group: STRING }, options);
+  const { uncommitted = false, group } = options;
   const { disk, name } = locateFile(file);
   const takenAt = new Date().toISOString();
   const nonce = createRandom().nextUint32();
@@ -128,6 +141,9 @@ export async function writeBackupFile(
   parts: AsyncIterable<Uint8Array>,
   options: ProgressOptions = {},
 ): Promise<BackupSummary> {
+  checkPaths({ file });
+  readOption("the backup", STREAM, parts);
+  options = readOptions("writeBackupFile", PROGRESS, options);
   const { disk, name } = locateFile(file);
   const iterator = parts[Symbol.asyncIterator]();
   const fill: Fill = function* (put) {
@@ -152,7 +168,9 @@ export function publishFile(temporary: string, file: string): Promise<boolean> {
 }
 
 /** Reads and verifies a backup. Rejects with a `Refusal` if the file is not a backup, or is damaged or incomplete. */
-export function checkBackup(file: string, options: ProgressOptions = {}): Promise<BackupSummary> {
+export async function checkBackup(file: string, options: ProgressOptions = {}): Promise<BackupSummary> {
+  checkPaths({ file });
+  options = readOptions("checkBackup", PROGRESS, options);
   const { disk, name } = locateFile(file);
   return promised(() => readBackup(observed(disk, options), name));
 }
@@ -165,13 +183,17 @@ export function checkBackup(file: string, options: ProgressOptions = {}): Promis
  * await restoreDirectory("monday.backup", "data/a", { name: "a", address: "10.0.0.1:7400", token: config.clusterToken });
  * ```
  */
-export function restoreDirectory<Machine extends StateMachine>(
+export async function restoreDirectory<Machine extends StateMachine>(
   file: string,
   directory: string,
   cluster: NewCluster,
   rewrite?: StateRewrite<Machine>,
   options: ProgressOptions = {},
 ): Promise<RestoreMade> {
+  checkPaths({ file, directory });
+  cluster = readNewCluster("restoreDirectory", cluster);
+  checkRewrite(rewrite);
+  options = readOptions("restoreDirectory", PROGRESS, options);
   const { disk, name } = locateFile(file);
   const ports = { clock: createClock(), random: createRandom() };
   const target = observed(createDisk(directory), options);
@@ -183,38 +205,51 @@ export function restoreDirectory<Machine extends StateMachine>(
  * `load` returns. Call it once for each member, with equal states. The cluster forms when all members are running and their
  * states are equal. A member that is imported again is a new node, which that cluster rejects.
  */
-export function importDirectory(
+export async function importDirectory(
   directory: string,
   member: InitialMember,
   load: () => Promise<StateMachine>,
   options: ProgressOptions = {},
 ): Promise<NewClusterMade> {
+  checkPaths({ directory });
+  readOption("member", INITIAL_MEMBER, member);
+  readOption("load", FUNCTION, load);
+  options = readOptions("importDirectory", PROGRESS, options);
   const ports = { clock: createClock(), random: createRandom() };
   const target = observed(createDisk(directory), options);
   return promised(() => importState(target, ports, member, () => awaited(load), options.onProgress));
 }
 
 /** Replays a backup into a new in-memory state machine. */
-export function loadBackup<Machine extends StateMachine>(
+export async function loadBackup<Machine extends StateMachine>(
   file: string,
   stateMachine: () => Machine,
   options: ProgressOptions = {},
 ): Promise<Machine> {
+  checkPaths({ file });
+  checkFactory(stateMachine);
+  options = readOptions("loadBackup", PROGRESS, options);
   const { disk, name } = locateFile(file);
   return promised(() => loadFromBackup(observed(disk, options), name, stateMachine));
 }
 
 /** Replays what `backUpDirectory` would save into a new in-memory state machine. */
-export function loadDirectory<Machine extends StateMachine>(
+export async function loadDirectory<Machine extends StateMachine>(
   directory: string,
   stateMachine: () => Machine,
-  { uncommitted = false, ...options }: { readonly uncommitted?: boolean } & ProgressOptions = {},
+  options: { readonly uncommitted?: boolean } & ProgressOptions = {},
 ): Promise<{ readonly machine: Machine } & Pick<DirectoryBackup, "leftOut">> {
+  checkPaths({ directory });
+  checkFactory(stateMachine);
+  options = readOptions("loadDirectory", { ...PROGRESS, uncommitted: BOOLEAN }, options);
+  const { uncommitted = false } = options;
   return promised(() => loadFromDirectory(observed(createDisk(directory), options), stateMachine, { uncommitted }));
 }
 
 /** Reports what `recoverDirectory` would keep and lose, without modifying anything. */
-export function planRecovery(directory: string, request: RecoveryRequest): Promise<RecoveryPlan> {
+export async function planRecovery(directory: string, request: RecoveryRequest): Promise<RecoveryPlan> {
+  checkPaths({ directory });
+  request = readRecoveryRequest("planRecovery", request);
   return promised(() => lookForRecovery(createDisk(directory), request));
 }
 
@@ -222,12 +257,15 @@ export function planRecovery(directory: string, request: RecoveryRequest): Promi
  * Recovers from the permanent loss of a majority. Copies a surviving member's data into the directory `into`, as the only member
  * of a new cluster. If `rewrite` is given, it modifies the state first.
  */
-export function recoverDirectory<Machine extends StateMachine>(
+export async function recoverDirectory<Machine extends StateMachine>(
   directory: string,
   into: string,
   request: RecoveryRequest,
   rewrite?: StateRewrite<Machine>,
 ): Promise<RecoveryMade> {
+  checkPaths({ directory, into });
+  request = readRecoveryRequest("recoverDirectory", request);
+  checkRewrite(rewrite);
   const ports = { clock: createClock(), random: createRandom() };
   return promised(() => recoverOnDisk(createDisk(directory), createDisk(into), ports, request, rewrite));
 }

@@ -6,10 +6,17 @@ import { logHost, logNode, warnThrough, writerOf } from "./platform/log/logger.j
 import { detached } from "./platform/process/async-context.js";
 import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
-import { wrappedPorts } from "./platform/wrap-ports.js";
-import { warnOfProblems } from "./replica.js";
+import { HOOKS, wrappedPorts } from "./platform/wrap-ports.js";
 import { MEMBER_ALIASES, type MemberOptions, resolveAliases } from "./runtime/api/member-options.js";
-import { createGroupHost, createHostApi, type RaftHost, type RaftHostOptions } from "./runtime/facade/raft-host.js";
+import { FUNCTION, readOptions, STRING } from "./runtime/api/option-rules.js";
+import { OPTION_NAMES } from "./runtime/api/options.js";
+import {
+  createGroupHost,
+  createHostApi,
+  HOST_OPTION_NAMES,
+  type RaftHost,
+  type RaftHostOptions,
+} from "./runtime/facade/raft-host.js";
 import { createNodeApi, type Ports, type RaftNode, type RaftNodeOptions, type StateMachine } from "./runtime/index.js";
 import { createNodeHost } from "./runtime/process/node-host.js";
 
@@ -51,7 +58,13 @@ export async function openRaftNode<Machine extends StateMachine>(
   options: RaftNodeOptions<Machine> | (Omit<RaftNodeOptions<Machine>, "id" | "cluster"> & MemberOptions),
   extras: OpenExtras = {},
 ): Promise<RaftNode<Machine>> {
-  const { options: own, rethrow } = resolveAliases<RaftNodeOptions<Machine>>(options, MEMBER_ALIASES, warnOfAlias);
+  const { options: own, rethrow } = resolveAliases<RaftNodeOptions<Machine>>(
+    "openRaftNode",
+    options,
+    OPTION_NAMES,
+    MEMBER_ALIASES,
+  );
+  extras = readOptions("openRaftNode", { ...HOOKS, onHazard: FUNCTION, clusterId: STRING }, extras);
   return await opening<RaftNode<Machine>>((opened, refused) => {
     const socket = new ControlSocket();
     const node = createNodeHost(own, () => portsOf(own, extras, socket), extras.clusterId);
@@ -77,9 +90,15 @@ export async function openRaftNode<Machine extends StateMachine>(
  */
 export async function openRaftHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine> | (Omit<RaftHostOptions<Machine>, "id" | "cluster"> & MemberOptions),
-  extras: OpenExtras = {},
+  extras: Omit<OpenExtras, "clusterId" | "onHazard"> = {},
 ): Promise<RaftHost<Machine>> {
-  const { options: own, rethrow } = resolveAliases<RaftHostOptions<Machine>>(options, MEMBER_ALIASES, warnOfAlias);
+  const { options: own, rethrow } = resolveAliases<RaftHostOptions<Machine>>(
+    "openRaftHost",
+    options,
+    HOST_OPTION_NAMES,
+    MEMBER_ALIASES,
+  );
+  extras = readOptions("openRaftHost", HOOKS, extras);
   return await opening<RaftHost<Machine>>((opened, refused) => {
     const socket = new ControlSocket();
     const host = createGroupHost(
@@ -103,10 +122,6 @@ export async function openRaftHost<Machine extends StateMachine>(
 /** The sockets and timers that a node creates outlive the request that opens it. */
 function opening<Opened>(open: (opened: (result: Opened) => void, refused: (error: Error) => void) => void): Promise<Opened> {
   return detached(() => new Promise(open));
-}
-
-function warnOfAlias(message: string): void {
-  warnOfProblems("warn", message);
 }
 
 function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, extras: OpenExtras, socket: ControlSocket): Ports {

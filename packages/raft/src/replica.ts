@@ -20,12 +20,14 @@ import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { createProber } from "./platform/tcp/create-transport.js";
 import { peerSecurityOf } from "./platform/tls/peer-security.js";
-import { wrappedPorts } from "./platform/wrap-ports.js";
+import { HOOKS, wrappedPorts } from "./platform/wrap-ports.js";
 import { asOpeningError } from "./runtime/api/given-options.js";
 import { PEER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
-import { checkReplicaOptions, type ReplicaOptions } from "./runtime/discovery/options.js";
+import { BOOLEAN, FUNCTION, readOptions } from "./runtime/api/option-rules.js";
+import { checkReplicaOptions, EXAMPLE_OPTIONS, REPLICA_OPTION_NAMES, type ReplicaOptions } from "./runtime/discovery/options.js";
 import { ReplicaHost, type ReplicaPorts, type ReplicaStatus } from "./runtime/discovery/replica-host.js";
 import { findWorkingCluster } from "./runtime/discovery/working-cluster.js";
+import { rejecting } from "./runtime/facade/promised.js";
 import { createNodeApi, type Ports, RaftError, type RaftNode, type StateMachine } from "./runtime/index.js";
 import { exposition, type Metric } from "./runtime/prometheus.js";
 import { asError, runTask } from "./runtime/task.js";
@@ -73,9 +75,15 @@ const REPLICA_METRICS: readonly Metric<ReplicaStatus>[] = [
 const BEFORE_RECOVERY = "before-recovery";
 const RECOVERED = `recovered as the only member of a new cluster. Empty replicas join it, so move the other survivors' data aside. The old files are in the subdirectory ${BEFORE_RECOVERY}, which you can delete`;
 
-/** Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
-export function validateReplicaOptions(given: ReplicaOptions): void {
-  const { options, rethrow } = resolveAliases<ReplicaOptions>(given, PEER_ALIASES, () => undefined);
+/** Returns the options with their aliases resolved, or throws what `openReplica` would reject with. It opens nothing. */
+export function validateReplicaOptions<Machine extends StateMachine>(given: ReplicaOptions<Machine>): ReplicaOptions<Machine> {
+  const { options, rethrow } = resolveAliases<ReplicaOptions<Machine>>(
+    "openReplica",
+    given,
+    REPLICA_OPTION_NAMES,
+    PEER_ALIASES,
+    EXAMPLE_OPTIONS,
+  );
   try {
     checkReplicaOptions(options);
     createLookup(options.discover);
@@ -83,6 +91,7 @@ export function validateReplicaOptions(given: ReplicaOptions): void {
   } catch (error) {
     rethrow(error);
   }
+  return options;
 }
 
 /**
@@ -99,7 +108,7 @@ export async function openReplica<Machine extends StateMachine>(
   given: ReplicaOptions<Machine>,
   extras: ReplicaExtras = {},
 ): Promise<Replica<Machine>> {
-  return await detached(() => open(given, extras));
+  return await detached(() => open(given, readOptions("openReplica", { ...HOOKS, log: FUNCTION }, extras)));
 }
 
 async function open<Machine extends StateMachine>(
@@ -107,12 +116,10 @@ async function open<Machine extends StateMachine>(
   extras: ReplicaExtras,
 ): Promise<Replica<Machine>> {
   // The transport may be created much later, so its credentials are checked now too.
-  validateReplicaOptions(given);
-  const write = writerOf(given.logger);
+  const options = validateReplicaOptions(given);
+  const write = writerOf(options.logger);
   const log = extras.log ?? (write === null ? warnOfProblems : (level, message) => write(level, {}, message));
-  const { options } = resolveAliases<ReplicaOptions<Machine>>(given, PEER_ALIASES, (message) => log("warn", message));
   const settings = checkReplicaOptions(options, defaultReplicaName());
-  for (const warning of settings.warnings) log("warn", warning);
   const lookup = createLookup(options.discover);
   const lookupBeforeRecovery = retryingLookup(lookup, ({ message }) =>
     log("warn", `the recovery goes ahead without checking for a working cluster, because discovery failed: ${message}`),
@@ -170,10 +177,11 @@ async function open<Machine extends StateMachine>(
   await socket.open(options, extras.log === undefined ? write : (_level, _fields, message) => log("warn", message), (group) =>
     replicaTarget(node, host.status(), group),
   );
-  const close: Replica["close"] = ({ leave = true } = {}) => {
+  const close: Replica["close"] = rejecting((closeOptions) => {
+    const { leave = true } = readOptions("close", { leave: BOOLEAN }, closeOptions);
     abandon(new RaftError("closed", "the replica was closed", { outcome: "not-executed", retry: "elsewhere" }));
     return new Promise((resolve) => detached(() => host.close(resolve, leave)));
-  };
+  });
   return {
     started: started.promise,
     ready: ready.promise,
@@ -188,7 +196,7 @@ async function open<Machine extends StateMachine>(
   };
 }
 
-export function warnOfProblems(level: "info" | "warn" | "error", message: string): void {
+function warnOfProblems(level: "info" | "warn" | "error", message: string): void {
   if (level !== "info") process.emitWarning(message, "QuorateWarning");
 }
 

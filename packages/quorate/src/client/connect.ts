@@ -1,5 +1,6 @@
 /** Connects a store to a remote Quorate or etcd cluster. */
-import { checkOptionNames } from "@quorate/raft/internal";
+import { checkedLater, checkOptionNames, readOptions, STRING } from "@quorate/raft/internal";
+import { STORE_OPTIONS } from "./basics/call-options.js";
 import { type Codec, text } from "./basics/codec.js";
 import { fromRaftError, invalid } from "./basics/errors.js";
 import { type Logger, logOf, type MessageLogger } from "./basics/log.js";
@@ -32,6 +33,7 @@ export interface ConnectOptions<Value = string, Input = Value> {
   readonly drainTimeoutMs?: number | undefined;
 }
 
+const RULES = { ...checkedLater(["endpoints", "tls", "auth"]), ...STORE_OPTIONS };
 const NEEDED = '{ endpoints: "10.0.0.1:2379,10.0.0.2:2379" }';
 
 /**
@@ -46,11 +48,12 @@ export function connect(options: ConnectOptions): Store;
 export function connect<Value, Input = Value>(
   options: ConnectOptions<Value, Input> & { readonly codec: Codec<Value, Input> },
 ): Store<Value, Input>;
-export function connect(options: ConnectOptions<unknown>): Store<unknown> {
+export function connect(given: ConnectOptions<unknown>): Store<unknown> {
   try {
-    checkOptionNames("connect", options, ["endpoints", "codec", "tls"], NEEDED);
+    checkOptionNames("connect", given, Object.keys(RULES), NEEDED);
+    const options = readOptions("connect", RULES, given);
     const log = logOf(options.logger);
-    const auth = readAuthOptions(options.auth, log);
+    const auth = readAuthOptions(options.auth);
     const addresses = parseEndpoints(options.endpoints, options.tls !== undefined);
     const channel = withLogin(RemoteChannel.to(addresses, clientCredentials(options.tls), log), auth);
     return Store.over(channel, options.codec ?? (text as Codec<unknown>), { log, drainTimeoutMs: options.drainTimeoutMs });
@@ -61,8 +64,9 @@ export function connect(options: ConnectOptions<unknown>): Store<unknown> {
 
 function parseEndpoints(endpoints: string | readonly string[], hasTls: boolean): readonly string[] {
   const list = typeof endpoints === "string" ? endpoints.split(",") : endpoints;
-  if (!Array.isArray(list) || list.length === 0) throw invalid(`connect needs endpoints, like ${NEEDED}`);
-  return [...new Set((list as readonly string[]).map((endpoint) => parseEndpoint(String(endpoint), hasTls)))];
+  if (!Array.isArray(list) || list.length === 0 || !list.every(STRING.accepts))
+    throw invalid(`connect needs endpoints, like ${NEEDED}`);
+  return [...new Set((list as readonly string[]).map((endpoint) => parseEndpoint(endpoint, hasTls)))];
 }
 
 function parseEndpoint(given: string, hasTls: boolean): string {

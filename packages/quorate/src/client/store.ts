@@ -96,7 +96,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     codec: Codec<Value, Input>,
     { log = PROCESS_LOG, drainTimeoutMs, member, replacesByName }: StoreSettings = {},
   ): Store<Value, Input> {
-    const calls = new Calls(channel, log, readCallOptions(log, "store", { drainTimeoutMs }).drainTimeoutMs);
+    const calls = new Calls(channel, log, drainTimeoutMs);
     const jobs = createJobContext(calls, replacesByName);
     const context = { ...jobs, counters: new Counters(calls, jobs.expiring) };
     // The holders must not work on until their TTL has passed. If the directory was deleted, a new cluster may already be using it.
@@ -258,7 +258,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     const { calls, expiring } = this.#shared;
     const { write, validated } = toWrite(this.#codec, key, value, options);
     if (validated !== null) await validated;
-    const ttl = ttlSecondsOf(calls.log, options);
+    const ttl = ttlSecondsOf(options);
     if (ttl === null) return send(calls, write, options);
     return expiring.write([ttl], options ?? {}, (leases, rest) => send(calls, { ...write, lease: leases.get(ttl) ?? 0n }, rest));
   }
@@ -566,7 +566,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   ): Promise<ScheduledJob> {
     checkTarget("schedule", name);
     checkFunction("schedule", work);
-    options = this.#readCall("schedule", name, options, `job "${name}"`);
+    options = this.#readCall("schedule", name, options);
     return await this.#shared.callers.own(named({ job: name }, () => schedule(this.#shared, { name, cron, work }, options)));
   }
 
@@ -759,9 +759,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   }
 
   /** Checks the key, name or prefix that a call is about, if any, and returns its options with valid values. */
-  #readCall<Options>(method: Method, target: Keys | null, options: Options, label?: string): Options {
+  #readCall<Options extends object>(method: Method, target: Keys | null, options: Options | undefined): Options {
     checkTarget(method, target);
-    return readCallOptions(this.#shared.calls.log, method, options, label);
+    return readCallOptions(method, options);
   }
 
   /**

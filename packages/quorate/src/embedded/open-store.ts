@@ -1,10 +1,9 @@
 /** Opens an embedded store: starts or finds its cluster member, and connects a Store to it. */
 import { abortedBy, type Codec, type Log, logOf, Store, StoreError, text } from "../client/index.js";
 import type { Readiness } from "../server/index.js";
-import { readOptions } from "./given-options.js";
 import { openInProcess } from "./in-process-member.js";
 import type { Member, StoreNode } from "./member.js";
-import { checkStoreOptions, memberOptionsOf, type StoreOptions, warnIfClusterIsMissing } from "./options.js";
+import { checkStoreOptions, memberOptionsOf, type StoreOptions } from "./options.js";
 import { reuseStore, type StoreFor } from "./reuse.js";
 
 /** A store whose cluster member runs in this process or, with `shared`, in a process that uses the same directory. */
@@ -47,22 +46,14 @@ const CLOSED: Readiness = { ready: false, reason: "the store is closed" };
 
 /** Documented in ../index.ts, which loads this module on first use. */
 export async function openStore(given: StoreOptions<unknown>): Promise<EmbeddedStore<unknown>> {
-  const { options, warnings } = readOptions(given);
-  checkStoreOptions(options);
+  const options = checkStoreOptions(given);
   // `open` rejects a directory that is not a path.
-  if (options.reuse === true && typeof options.directory === "string")
-    return await reuseStore(options, (first, forget) => open(first, warnings, forget));
-  return (await open(options, warnings))(options.codec);
+  if (options.reuse === true && typeof options.directory === "string") return await reuseStore(options, open);
+  return (await open(options))(options.codec);
 }
 
-async function open(
-  options: StoreOptions<unknown>,
-  warnings: readonly string[],
-  onClosed?: () => void,
-): Promise<StoreFor<EmbeddedStore<unknown>>> {
+async function open(options: StoreOptions<unknown>, onClosed?: () => void): Promise<StoreFor<EmbeddedStore<unknown>>> {
   const log = logOf(options.logger);
-  for (const warning of warnings) log.warn(warning);
-  warnIfClusterIsMissing(options, log.warn);
   const placement = { shared: options.shared === true, thread: options.thread === true };
   const member =
     placement.shared || placement.thread

@@ -1,12 +1,11 @@
 /** Compares the options of two calls of `openStore`, which may be in different processes or use different copies of the package. */
 import { createHash } from "node:crypto";
-import { isKnownOption } from "./given-options.js";
 
 /** By option. They are digests because an option may contain a secret. */
 export type OptionDigests = Readonly<Record<string, string>>;
 
 export function digestsOf(options: object): OptionDigests {
-  const given = Object.entries(options).filter(([name, value]) => value !== undefined && isKnownOption(name));
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
   return Object.fromEntries(given.map(([name, value]) => [name, digestOf(value)]));
 }
 

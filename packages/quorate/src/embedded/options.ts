@@ -1,9 +1,11 @@
 /** The options of `openStore`, and the checks that need no server. */
 
 import type { Founder } from "@quorate/raft";
+import { BOOLEAN, checkedLater, readMemberOptions, readOptions, SIGNAL } from "@quorate/raft/internal";
+import { STORE_OPTIONS } from "../client/basics/call-options.js";
 import type { MessageLogger } from "../client/basics/log.js";
-import { type Codec, invalid, type Logger } from "../client/index.js";
-import type { ServerOptions } from "../server/index.js";
+import { type Codec, fromRaftError, invalid, type Logger, StoreError } from "../client/index.js";
+import { SERVER_OPTIONS, type ServerOptions } from "../server/index.js";
 
 /** Options of `openStore`. It also accepts the options of a server. */
 export interface StoreOptions<Value = string, Input = Value> extends Partial<Omit<ServerOptions, "cluster" | "directory">> {
@@ -16,8 +18,8 @@ export interface StoreOptions<Value = string, Input = Value> extends Partial<Omi
    */
   readonly cluster?: string | readonly Founder[] | undefined;
   /**
-   * Confirms that this process is meant to be a single-member cluster. Otherwise, passing an option such as `name` without
-   * `cluster` causes a warning, because replicas that each form their own cluster could all hold the same lock.
+   * Confirms that this process is meant to be a single-member cluster. Otherwise, a `cluster` or `discover` without a value is an
+   * error, and so is an option such as `name` without either. Replicas that each form their own cluster could all hold the same lock.
    */
   readonly singleNode?: boolean | undefined;
   /** The host:port on which to serve other clients, such as etcdctl. Default: no client port. */
@@ -74,25 +76,32 @@ export function hasClientPort({ listenClient, clientListeners }: MemberOptions):
   return (listenClient ?? clientListeners) !== undefined;
 }
 
-/** Rejects combinations of options that contradict each other. */
-export function checkStoreOptions(options: StoreOptions<unknown>): void {
+const RULES = {
+  ...checkedLater(Object.keys(SERVER_OPTIONS)),
+  ...STORE_OPTIONS,
+  signal: SIGNAL,
+  ...Object.fromEntries(
+    ["singleNode", "shared", "reuse", "thread", "waitUntilReady", "metrics", "localSocket"].map((name) => [name, BOOLEAN]),
+  ),
+};
+
+/** Returns the options as a plain object. The server validates the values of its own options. */
+export function checkStoreOptions(given: StoreOptions<unknown>): StoreOptions<unknown> {
+  let options: StoreOptions<unknown>;
+  try {
+    options = readOptions("openStore", RULES, readMemberOptions("openStore", given, Object.keys(RULES), '{ directory: "data" }'));
+  } catch (error) {
+    throw fromRaftError(error);
+  }
   if (options.console && !hasClientPort(options))
     throw invalid(
       'console is set, but listenClient is not: the console needs a client port, such as listenClient: "127.0.0.1:2379". Without one, remove the option and run quorate console --data',
     );
-  if (
-    "discover" in options &&
-    options.discover === undefined &&
-    options.cluster === undefined &&
-    options.singleNode !== true &&
-    options.expect !== undefined
-  )
-    throw invalid(
-      "discover is undefined (is an environment variable unset?), so this process would share no locks with other replicas: set it, or pass singleNode: true",
-    );
   for (const name of ["cluster", "discover"] as const)
     if (options.singleNode === true && options[name] !== undefined)
       throw invalid(`singleNode is true, but ${name} is set too: remove one of them`);
+  refuseMissingCluster(options, (name) => name in given);
+  return options;
 }
 
 export function memberOptionsOf(options: StoreOptions<unknown>): MemberOptions {
@@ -114,21 +123,19 @@ const PEER_OPTIONS = [
   "minVoters",
 ] as const;
 
-/**
- * The usual cause is an unset environment variable. This is only a warning, because existing programs may run this way on
- * purpose.
- */
-export function warnIfClusterIsMissing(options: StoreOptions<unknown>, warn: (message: string) => void): void {
+/** The usual cause is an unset environment variable. Each replica would then form its own cluster, and hold every lock. */
+function refuseMissingCluster(options: StoreOptions<unknown>, isPresent: (option: string) => boolean): void {
   if (options.cluster !== undefined || options.discover !== undefined || options.singleNode === true) return;
   const given = PEER_OPTIONS.filter((option) => options[option] !== undefined && options[option] !== false);
-  const unset = ["cluster", "discover"].find((option) => option in options);
+  const unset = ["cluster", "discover"].find(isPresent);
   if (unset === undefined && given.length === 0) return;
   const cause =
     unset !== undefined
-      ? `the option ${unset} is undefined (is an environment variable unset?)`
-      : `the option cluster is missing, although ${given.join(" and ")} ${given.length === 1 ? "is" : "are"} set`;
-  warn(
-    `THIS PROCESS IS A CLUSTER OF ITS OWN, because ${cause}. Its locks, leaders and data are not shared with any other replica. ` +
-      'Pass cluster: "a=host:port,b=host:port,c=host:port" to openStore, or singleNode: true if one process is what you want',
+      ? `${unset} is undefined (is an environment variable unset?)`
+      : `cluster is missing, although ${given.join(" and ")} ${given.length === 1 ? "is" : "are"} set`;
+  throw new StoreError(
+    "invalidArgument",
+    `${cause}, so this process would share no locks or data with other replicas: set cluster or discover, or pass singleNode: true if you want one process`,
+    { reason: "missingOption", option: unset ?? "cluster" },
   );
 }

@@ -31,8 +31,7 @@ import { checkFits } from "./memory/check.js";
 import { collectEarly, collectLate } from "./memory/garbage.js";
 import { availableMemory, type MemoryPlan, planMemory, threadLimit } from "./memory/plan.js";
 import { ServerMetrics } from "./metrics/server-metrics.js";
-import { checkServerOptions, clientUrlsOf } from "./options/check.js";
-import { withoutForeignOptions } from "./options/foreign.js";
+import { checkServerOptions, clientUrlsOf, readServerOptions } from "./options/check.js";
 import { behaviorOf, grpcLimitsOf } from "./options/limits.js";
 import { blameMemory, nodeOptions } from "./options/node-options.js";
 import { withoutPeerSchemes } from "./options/peer-addresses.js";
@@ -126,7 +125,7 @@ export function loadClientPort(): NonNullable<typeof clientPortModule> {
 
 export async function openServer(given: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {
   const warn = extras.warn ?? ((message: string) => process.emitWarning(message, "QuorateWarning"));
-  const options = withoutForeignOptions(given, warn);
+  const options = readServerOptions(given);
   const listenClient = checkServerOptions(options);
   const memoryLimitBytes = availableMemory(options.memoryBytes);
   const memory = planMemory(memoryLimitBytes);
@@ -277,11 +276,12 @@ async function openMember(setup: Setup, { services, leaders, metrics, consoles, 
     const measured = metrics?.meter(wrapped) ?? wrapped;
     return options.console || extras.hasLocalSocket === true ? consoles.meter(measured) : measured;
   };
+  const { onHazard = warn, clusterId } = extras;
   const keepsNoBuffers = extras.wrapPorts === undefined;
   const log = extras.discoveryLog ?? ((level, message) => void (level !== "info" && warn(message)));
   try {
     return await (discover === undefined
-      ? openStaticMember(common, { onHazard: warn, ...extras, wrapPorts, keepsNoBuffers })
+      ? openStaticMember(common, { onHazard, wrapPorts, keepsNoBuffers, ...(clusterId !== undefined && { clusterId }) })
       : openDiscoveredMember({ ...common, discover }, { wrapPorts, keepsNoBuffers, log }));
   } catch (error) {
     await port?.stop(0);

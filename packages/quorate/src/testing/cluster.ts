@@ -3,7 +3,9 @@
 import "../client/basics/dispose-symbols.js";
 import { join } from "node:path";
 import type { Founder } from "@quorate/raft";
-import { type Codec, connect, type Store } from "../client/index.js";
+import { numberFrom, wholeFrom } from "@quorate/raft/internal";
+import { readStoreOptions } from "../client/basics/call-options.js";
+import { type Codec, connect, invalid, type Store } from "../client/index.js";
 import type { ServerOptions } from "../server/index.js";
 import { Control } from "./control.js";
 import { freePorts } from "./free-ports.js";
@@ -43,7 +45,7 @@ export interface TestCluster extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-const MAX_NODES = 15;
+const RULES = { nodes: wholeFrom(1, 15), electionTimeoutMs: wholeFrom(10, 600_000), quotaBytes: wholeFrom(1) };
 
 /**
  * Starts a test cluster in this process, and resolves when it has a leader and accepts writes.
@@ -54,12 +56,7 @@ const MAX_NODES = 15;
  * ```
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
-  const { nodes = 1, electionTimeoutMs = 500, quotaBytes, ...unknown } = options;
-  const [unknownName] = Object.keys(unknown);
-  if (unknownName !== undefined)
-    throw new RangeError(`startCluster has no option ${unknownName}: it takes nodes, electionTimeoutMs and quotaBytes`);
-  if (!Number.isInteger(nodes) || nodes < 1 || nodes > MAX_NODES)
-    throw new RangeError(`nodes is ${String(nodes)}: it must be a whole number from 1 to ${MAX_NODES}`);
+  const { nodes = 1, electionTimeoutMs = 500, quotaBytes } = readStoreOptions("startCluster", RULES, options);
   const [ports, directory] = await Promise.all([freePorts(2 * nodes), createTemporaryDirectory()]);
   const members = Array.from({ length: nodes }, (_, index) => ({
     name: String.fromCharCode("a".charCodeAt(0) + index),
@@ -136,8 +133,9 @@ class Cluster implements TestCluster {
     await this.waitForLeader();
   }
 
-  waitForLeader({ timeoutMs = 30_000 }: { readonly timeoutMs?: number } = {}): Promise<TestNode> {
+  waitForLeader(options?: { readonly timeoutMs?: number }): Promise<TestNode> {
     return new Promise((resolve, reject) => {
+      const { timeoutMs = 30_000 } = readStoreOptions("waitForLeader", { timeoutMs: numberFrom(0, 2 ** 31 - 1) }, options);
       const check = (): void => {
         const { leader } = this;
         if (leader === null) return;
@@ -159,6 +157,8 @@ class Cluster implements TestCluster {
   }
 
   partition(...side: readonly ClusterNode[]): void {
+    if (!side.every((node) => this.nodes.includes(node as TestNode)))
+      throw invalid("partition takes nodes of this cluster, such as cluster.nodes[0]");
     const isHere = this.nodes.map((node) => side.includes(node));
     this.#eachLink((from, to) => {
       if (isHere[from] !== isHere[to]) this.#control.cut(from, to, true);

@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A store for unit tests: the real client and member in memory, on a clock that the test advances. */
-import { detached } from "@quorate/raft/internal";
+import { detached, numberFrom, TIME } from "@quorate/raft/internal";
+import { readStoreOptions, STORE_OPTIONS } from "../client/basics/call-options.js";
 import type { MessageLogger } from "../client/basics/log.js";
 import {
   type Codec,
@@ -74,7 +75,7 @@ export type MemoryStore<Value = string, Input = Value> = Store<Value, Input> & {
   connect(): MemoryClient<Value, Input>;
 };
 
-const OPTION_NAMES = ["now", "codec", "logger", "drainTimeoutMs", "runWaitMs"];
+const RULES = { ...STORE_OPTIONS, now: TIME, runWaitMs: numberFrom(0) };
 
 /**
  * Opens an empty store in memory. It uses no files or sockets, and works with real and fake timers.
@@ -90,14 +91,10 @@ export function openMemoryStore(options?: MemoryStoreOptions): Promise<MemorySto
 export function openMemoryStore<Value, Input = Value>(
   options: MemoryStoreOptions<Value, Input> & { readonly codec: Codec<Value, Input> },
 ): Promise<MemoryStore<Value, Input>>;
-export async function openMemoryStore(options: MemoryStoreOptions<unknown> = {}): Promise<MemoryStore<unknown>> {
-  const unknown = Object.keys(options).find((name) => !OPTION_NAMES.includes(name));
-  if (unknown !== undefined) throw invalid(`openMemoryStore has no option ${unknown}: it takes ${OPTION_NAMES.join(", ")}`);
+export async function openMemoryStore(given?: MemoryStoreOptions<unknown>): Promise<MemoryStore<unknown>> {
+  const options = readStoreOptions("openMemoryStore", RULES, given);
   const { now = Date.now(), codec = text, drainTimeoutMs, runWaitMs = DEFAULT_RUN_WAIT_MS } = options;
   const start = new Date(now).getTime();
-  if (Number.isNaN(start)) throw invalid(`now is ${describeValue(now)}: pass a Date, or a string like "2030-01-01T00:00:00Z"`);
-  if (!(typeof runWaitMs === "number" && runWaitMs >= 0))
-    throw invalid(`runWaitMs is ${describeValue(runWaitMs)}: pass a number of milliseconds`);
   const log = logOf(options.logger);
   const clock = new TestClock(start, new JobRuns(runWaitMs, log.warn));
   const member = await detached(() => MemoryMember.open(clock, log.warn));

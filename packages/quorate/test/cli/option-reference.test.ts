@@ -61,8 +61,8 @@ ${table(["Flag", "Meaning"], otherFlags)}
 
 ## Other entry points
 
-\`openRaftNode\`, \`openRaftHost\` and \`openReplica\` accept [the same names](../api/raft.md#memberoptions) for the member and its peer port. If an option and its alias
-have different values, the alias wins, with a warning.
+\`openRaftNode\`, \`openRaftHost\` and \`openReplica\` accept [the same names](../api/raft.md#memberoptions) for the member and its peer port. An option and its alias
+must not have different values.
 
 ## Errors
 

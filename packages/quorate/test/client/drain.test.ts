@@ -354,11 +354,6 @@ test("an outage does not make close wait for a TTL", async () => {
   expect("value" in closed).toBe(true);
 });
 
-test.each([-1, Number.NaN, Number.POSITIVE_INFINITY, "5s"])("drainTimeoutMs %o causes a warning", (given) => {
-  store = open(given as number);
-  expect(logged("warn")).toEqual([expect.stringContaining("so it is ignored: it must be a number from 0 to 86400000")]);
-});
-
 describe("a call that waits for a lock of this process", () => {
   const WARNING = expect.stringContaining('"x", which this process holds');
 

@@ -1,23 +1,17 @@
 /** A store with a logger reports everything through it. */
-import { connect, type Lease } from "quorate";
+import { connect } from "quorate";
 import { expect, test, vi } from "vitest";
 import { logOf, PROCESS_LOG } from "../../src/client/basics/log.js";
 import { mockServer, succeed } from "./mock-server.js";
 import { collectWarnings, recordingLogger } from "./warnings.js";
 
-test("warnings about options and arguments go to the logger, once per store", async () => {
+test("warnings go to the logger, once per store", async () => {
   const warnings = collectWarnings();
   const { address } = await mockServer(succeed);
   for (const logger of [recordingLogger(), recordingLogger()]) {
-    await using store = connect({ endpoints: `http://${address}`, tls: {}, auth: { user: "", password: "" }, logger });
-    for (let repetition = 0; repetition < 2; repetition += 1) {
-      await store.get("a", { timeout: 1 } as object);
-      await store.put("a", "", { ttlMs: -1 });
-      await store.put("a", "", { lease: {} as Lease });
-      await store.transact((transaction) => transaction.list("a/", { limit: -1 }));
-    }
-    const topics = ["auth option", "without TLS", '"timeout"', "ttlMs is -1", "lease is an object", "limit is -1"];
-    expect(logger.lines).toMatchObject(topics.map((topic) => ({ level: "warn", message: expect.stringContaining(topic) })));
+    await using store = connect({ endpoints: `http://${address}`, tls: {}, logger });
+    for (let repetition = 0; repetition < 2; repetition += 1) await store.get("a");
+    expect(logger.lines).toMatchObject([{ level: "warn", message: expect.stringContaining("without TLS") }]);
   }
   expect(warnings).toEqual([]);
 });

@@ -74,7 +74,6 @@ const USES: Record<Method, readonly Use[]> = {
   jobMetrics: [],
   revision: [],
   lease: [],
-  store: [],
 };
 
 test.each(Object.keys(CALL_OPTIONS).filter((method) => USES[method as Method].length > 0))(

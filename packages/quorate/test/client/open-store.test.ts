@@ -1,11 +1,10 @@
 /** `openStore`: as a single member, in a cluster, and growing from a single member into a cluster. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CertificateFolder, freePorts, until } from "@quorate/test-support";
 import { connect, openStore, type StoreError, type StoreOptions, text } from "quorate";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import { collectWarnings } from "./warnings.js";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-open-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -169,19 +168,17 @@ test.each<[string, unknown, string]>([
   });
 });
 
-test.each<[Partial<StoreOptions>, string | null]>([
-  [{ name: "b", cluster: undefined }, "the option cluster is undefined"],
-  [{ cluster: undefined }, "the option cluster is undefined"],
-  [{ name: "b" }, "the option cluster is missing, although name is set"],
-  [{ name: "b", cluster: undefined, singleNode: true }, null],
-  [{}, null],
-])("a process that forms its own cluster with %o warns unless that is clearly meant", async (options, cause) => {
-  const warnings = collectWarnings();
-  await using store = await openStore({ ...options, directory: mkdtempSync(join(folder, "alone-")) });
+test.each<[object, string]>([
+  [{ name: "b", cluster: undefined }, "cluster is undefined"],
+  [{ cluster: undefined }, "cluster is undefined"],
+  [{ discover: undefined }, "discover is undefined"],
+  [{ name: "b" }, "cluster is missing, although name is set"],
+])("a process with %o forms its own cluster only with singleNode", async (options, cause) => {
+  const directory = mkdtempSync(join(folder, "alone-"));
+  await expect(openStore({ ...options, directory })).rejects.toThrow(new RegExp(`^${cause}.*singleNode: true`));
+  expect(readdirSync(directory)).toEqual([]);
+  await using store = await openStore({ ...options, directory, singleNode: true });
   expect(await store.put("a", "1")).toBeGreaterThan(0);
-  expect(warnings).toEqual(
-    cause === null ? [] : [expect.stringMatching(`CLUSTER OF ITS OWN, because ${cause}.*singleNode: true`)],
-  );
 });
 
 test("errors of an embedded store do not mention etcd", async () => {
@@ -190,24 +187,4 @@ test("errors of an embedded store do not mention etcd", async () => {
     code: "tooLarge",
     message: "request is too large",
   });
-});
-
-test("options that would be ignored cause one warning each", async () => {
-  await using store = await openStore({ directory: join(folder, "options") });
-  const warnings = collectWarnings();
-  for (let round = 0; round < 2; round += 1) {
-    await store.put("a", "1", { ttl: 5 } as never);
-    await store.put("a", "1", { lease: 7 } as never);
-    await store.get("a", 5000 as never);
-    await store.lock("l", { timeout: 5, ttlMs: 5000 } as never, () => undefined);
-    await store.transact((transaction) => transaction.put("a", "1", { ttl: 5 } as never));
-    await store.list("", { stale: true, ttl: undefined } as never);
-  }
-  expect(warnings).toEqual([
-    'put ignores the unknown option "ttl": it accepts signal, timeoutMs, lease, ttlMs, includeLockKeys',
-    expect.stringContaining("lease is 7, so the key is not attached to a lease"),
-    expect.stringContaining("get ignores its options, which are a number"),
-    expect.stringContaining('lock ignores the unknown option "timeout"'),
-    expect.stringContaining('transaction.put ignores the unknown option "ttl"'),
-  ]);
 });

@@ -1,7 +1,6 @@
 /** When history is compacted without being asked: closely behind the retention, or as etcd does it. */
-import { inspect } from "node:util";
 import { describe, expect, test } from "vitest";
-import { type AutoCompaction, mistakeIn, scheduleOf } from "../../src/api/space/auto-compaction.js";
+import { type AutoCompaction, checkAutoCompaction, scheduleOf } from "../../src/api/space/auto-compaction.js";
 import { compactionSettings } from "../../src/cli/serve/compaction-options.js";
 
 const MINUTE = 60_000;
@@ -80,12 +79,11 @@ describe("automatic compaction", () => {
   });
 });
 
-test("settings that would never compact anything are reported with their value", () => {
+test("settings that would never compact anything are refused", () => {
   for (const valid of [null, { mode: "periodic", periodMs: 0 }, { mode: "revision", revisions: 5 }] as const)
-    expect(mistakeIn(valid)).toBeNull();
+    expect(() => checkAutoCompaction("autoCompaction", valid)).not.toThrow();
   for (const invalid of [{ periodMs: 300_000 }, { mode: "periodic", periodMs: "5m" }, { mode: "periodic" }, "5m", false]) {
-    expect(play(invalid as AutoCompaction, 100)).toEqual([]);
-    expect(mistakeIn(invalid as AutoCompaction)).toContain(`autoCompaction is ${inspect(invalid)}, so history`);
+    expect(() => checkAutoCompaction("autoCompaction", invalid)).toThrow(/^autoCompaction/);
   }
 });
 

@@ -257,8 +257,10 @@ test("under frozen fake timers openStore suggests the in-memory store, and under
 });
 
 test("invalid arguments are rejected with a remedy", async () => {
-  await expect(openMemoryStore({ directory: "data" } as never)).rejects.toThrow("has no option directory: it takes now, codec");
-  await expect(openMemoryStore({ now: "soon" })).rejects.toThrow("now is 'soon': pass a Date");
+  await expect(openMemoryStore({ directory: "data" } as never)).rejects.toThrow(
+    "has no option directory: remove it, or use one of codec",
+  );
+  await expect(openMemoryStore({ now: "soon" })).rejects.toThrow('now is "soon": it must be a Date');
   await using store = await openMemoryStore({ now: MIDNIGHT });
   for (const time of [-1, Number.NaN, Number.POSITIVE_INFINITY, "1h", undefined, new Date(0)])
     await expect(store.advance(time as never)).rejects.toThrow("or a Date after the store's time, which is 2030-01-01T");

@@ -4,6 +4,7 @@
  * the budget runs out, the verdict is "unknown", never a guess.
  */
 
+import { refuseUnknownOptions } from "../core/option-names.js";
 import { describeOperation, HistoryError, type Key, type Operation } from "./history.js";
 import { MemoryBudget } from "./memo.js";
 import type { Model, Simplified } from "./models/model.js";
@@ -82,6 +83,8 @@ export function checkHistory<State>(
   options: CheckOptions = {},
 ): CheckResult<State> {
   const { maxSteps, maxMemoBytes, expired } = readOptions(options);
+  if (typeof model?.step !== "function")
+    throw new TypeError("the model must be an object with a step method, such as registerModel()");
   const budget = new MemoryBudget(maxMemoBytes);
   const groups = [...groupOperations(operations, model)].map(([key, members]) => new KeySearch(model, key, members, budget));
   let running = groups;
@@ -180,12 +183,18 @@ function conclude<State>(
 }
 
 function readOptions(options: CheckOptions): Required<CheckOptions> {
+  refuseUnknownOptions("checkHistory", options, ["maxSteps", "maxMemoBytes", "expired"]);
   const { maxSteps = DEFAULT_MAX_STEPS, maxMemoBytes = DEFAULT_MAX_MEMO_BYTES, expired = () => false } = options;
   if (!Number.isSafeInteger(maxSteps) || maxSteps < 1) {
-    throw new RangeError(`maxSteps is ${maxSteps}: it must be an integer of at least 1`);
+    throw new RangeError(`maxSteps is ${shown(maxSteps)}: it must be an integer of at least 1`);
   }
   if (!Number.isSafeInteger(maxMemoBytes) || maxMemoBytes < SMALLEST_MEMO_BYTES) {
-    throw new RangeError(`maxMemoBytes is ${maxMemoBytes}: it must be an integer of at least ${SMALLEST_MEMO_BYTES}`);
+    throw new RangeError(`maxMemoBytes is ${shown(maxMemoBytes)}: it must be an integer of at least ${SMALLEST_MEMO_BYTES}`);
   }
+  if (typeof expired !== "function") throw new TypeError("expired must be a function that returns whether to end the check");
   return { maxSteps, maxMemoBytes, expired };
+}
+
+function shown(value: unknown): string {
+  return typeof value === "number" ? String(value) : `of type ${typeof value}`;
 }

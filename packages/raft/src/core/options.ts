@@ -1,4 +1,5 @@
 /** The core's options. They are validated once, at construction, and each error names the option and its range. */
+import { refuseUnknownOptions } from "./option-names.js";
 import type { Micros } from "./types.js";
 
 /** The options of a core, once they have been checked. Times are in microseconds, and a flag is 0 or 1. */
@@ -95,6 +96,7 @@ export const DEFAULT_OPTIONS = Object.fromEntries(
 
 /** Adds the defaults and validates the options, as the constructor of `Raft` does. Throws a RangeError for an invalid value. */
 export function checkOptions(given: RaftStartOptions): RaftOptions {
+  refuseUnknownOptions("Raft", given, Object.keys(RANGES));
   const merged = { ...DEFAULT_OPTIONS, ...given };
   for (const name of FLAGS) if (typeof merged[name] === "boolean") merged[name] = Number(merged[name]);
   const options = merged as RaftOptions;

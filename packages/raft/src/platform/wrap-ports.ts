@@ -1,4 +1,5 @@
 import type { RaftNodeOptions } from "../runtime/api/node-options.js";
+import { FUNCTION, SWITCH } from "../runtime/api/option-rules.js";
 import { overriding } from "../runtime/overriding.js";
 import type { Disk, Ports, Transport, TransportHandler } from "../runtime/ports.js";
 import { warnThrough } from "./log/logger.js";
@@ -9,6 +10,8 @@ interface Hooks {
   /** Set for Quorate's own wrappers, which need none of the precautions below. */
   readonly keepsNoBuffers?: boolean;
 }
+
+export const HOOKS = { wrapPorts: FUNCTION, keepsNoBuffers: SWITCH };
 
 type Options = Pick<RaftNodeOptions, "secret" | "tls" | "logger">;
 

@@ -4,11 +4,30 @@
  *   const result = simulate({ workload: myWorkload, seeds: 200 });
  *   if (result.failure !== null) throw new Error(result.failure.timeline.join("\n"));
  */
+
 import type { Micros } from "../core/types.js";
-import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.js";
+import { checkOptionNames, invalid } from "../runtime/api/given-options.js";
 import { checkFactory, createMachine } from "../runtime/api/machine-factory.js";
+import {
+  BOOLEAN,
+  checkedLater,
+  FUNCTION,
+  listOf,
+  numberFrom,
+  type OptionRule,
+  objectOf,
+  oneOf,
+  readOption,
+  readOptions,
+  recordLike,
+  STRING,
+  wholeFrom,
+  withMethods,
+} from "../runtime/api/option-rules.js";
+import { MAX_INITIAL_MEMBERS } from "../runtime/api/options.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
 import type { Observer } from "./cluster.js";
+import { ALL_KINDS } from "./plans/draw-incidents.js";
 import { drawPlan, type PlanLimits } from "./plans/draw-plan.js";
 import type { Plan } from "./plans/plan.js";
 import { shrink } from "./plans/shrink.js";
@@ -32,21 +51,29 @@ export interface SimulationOptions<Machine extends StateMachine, State = unknown
   readonly onRun?: (report: RunReport) => boolean | undefined;
 }
 
-const NAMES: { readonly [Name in keyof SimulationOptions<StateMachine>]-?: true } = {
-  workload: true,
-  seeds: true,
-  firstSeed: true,
-  onRun: true,
-  nodes: true,
-  stormMicros: true,
-  kinds: true,
-  leases: true,
-  clocks: true,
-  standby: true,
-  slowNetworks: true,
+const RULES: { readonly [Name in keyof SimulationOptions<StateMachine>]-?: OptionRule } = {
+  workload: recordLike("{ name, stateMachine, operation }"),
+  seeds: wholeFrom(1),
+  firstSeed: wholeFrom(0),
+  onRun: FUNCTION,
+  nodes: wholeFrom(1, MAX_INITIAL_MEMBERS),
+  stormMicros: numberFrom(0),
+  kinds: listOf(oneOf(...ALL_KINDS)),
+  leases: BOOLEAN,
+  clocks: oneOf("within", "outside"),
+  standby: wholeFrom(0),
+  slowNetworks: BOOLEAN,
 };
-const OPTION_NAMES = Object.keys(NAMES);
-const WORKLOAD_NAMES = ["name", "stateMachine", "deploys", "operation", "model", "invariant", "program", "eventually"];
+const WORKLOAD_RULES = {
+  ...checkedLater(["stateMachine"]),
+  name: STRING,
+  deploys: listOf(FUNCTION),
+  operation: FUNCTION,
+  model: withMethods("a model, such as registerModel()", "init", "step", "identity"),
+  invariant: FUNCTION,
+  program: FUNCTION,
+  eventually: objectOf("eventually", { what: STRING, holds: FUNCTION }),
+};
 
 /** A failure, and the plan that reproduces it. */
 export interface SimulationFailure {
@@ -82,11 +109,10 @@ export interface SimulationResult {
  * ```
  */
 export function simulate<Machine extends StateMachine, State>(options: SimulationOptions<Machine, State>): SimulationResult {
-  checkOptionNames("simulate", options, OPTION_NAMES, "{ workload }");
+  checkOptionNames("simulate", options, Object.keys(RULES), "{ workload }");
+  options = readOptions("simulate", RULES, options);
   const { workload, seeds = 100, firstSeed = 1 } = options;
   checkWorkload(workload);
-  checkInteger("seeds", seeds, 1);
-  checkInteger("firstSeed", firstSeed, 0);
   const coverage = {} as Record<Situation, number>;
   for (const name of Object.keys(SITUATIONS) as Situation[]) coverage[name] = 0;
   const total = { runs: 0, events: 0, simulatedMicros: 0 };
@@ -165,20 +191,11 @@ export function explainPlan<Machine extends StateMachine, State>(
 
 /** Validates a workload up front, so that mistakes do not surface deep inside a node or after thousands of events. */
 function checkWorkload(workload: Definitions & { readonly operation: unknown }): void {
-  const needed = "{ name, stateMachine, operation }";
-  checkOptionNames("the workload", workload, WORKLOAD_NAMES, needed);
+  readOptions("the workload", WORKLOAD_RULES, readOption("workload", RULES.workload, workload));
   if (typeof workload.operation !== "function")
     throw invalid("the workload has no operation function, which chooses what a client does next");
-  const { deploys = [] } = workload;
-  if (!Array.isArray(deploys) || deploys.some((each) => typeof each !== "function"))
-    throw invalid(`deploys is ${shown(deploys)}: it must be a list of definitions, such as [seatsV2]`);
   for (const definition of definitionsOf(workload)) {
     checkFactory(definition);
     createMachine(definition);
   }
-}
-
-function checkInteger(name: string, value: number, lowest: number): void {
-  if (!Number.isSafeInteger(value) || value < lowest)
-    throw new RangeError(`${name} is ${value}: it must be a whole number of at least ${lowest}`);
 }

@@ -8,7 +8,8 @@ import { checkInteger } from "../machine/versioned/options.js";
 import { detached } from "../platform/process/async-context.js";
 import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.js";
 import { checkFactory } from "../runtime/api/machine-factory.js";
-import { checkNodeOptions } from "../runtime/api/options.js";
+import { readOption, SWITCH } from "../runtime/api/option-rules.js";
+import { checkNodeOptions, OPTION_NAMES } from "../runtime/api/options.js";
 import type { RaftNodeOptions, StateMachine } from "../runtime/index.js";
 import { memberName } from "../runtime/member-id.js";
 import { firstAddress } from "../sim/cluster.js";
@@ -60,13 +61,9 @@ export async function createTestCluster<Machine extends StateMachine>(
   stateMachine: (id: string) => Machine,
   options: TestClusterOptions = {},
 ): Promise<TestCluster<Machine>> {
-  const known = ["nodes", "seed", "now", "failOnError", "nodeOptions"];
-  checkOptionNames("createTestCluster", options, known, "{ seed: 1 }");
-  const unknown = Object.keys(options).find((name) => !known.includes(name));
-  if (unknown !== undefined)
-    throw invalid(
-      `createTestCluster has no option ${unknown}: use nodes, seed, now or failOnError, and pass a node's options in nodeOptions`,
-    );
+  const misplaced = OPTION_NAMES.find((name) => Object(options)[name] !== undefined);
+  if (misplaced !== undefined) throw invalid(`createTestCluster has no option ${misplaced}: pass it in nodeOptions`);
+  checkOptionNames("createTestCluster", options, ["nodes", "seed", "now", "failOnError", "nodeOptions"]);
   const cluster = new ScriptedCluster(stateMachine, options);
   try {
     await cluster.start();
@@ -92,7 +89,8 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     factory: Factory,
     { nodes = 3, seed = 1, now = "2030-01-01T00:00:00Z", failOnError = false, nodeOptions }: TestClusterOptions,
   ) {
-    if (typeof failOnError !== "boolean") throw invalid(`failOnError is ${shown(failOnError)}: it must be true or false`);
+    readOption("failOnError", SWITCH, failOnError);
+    checkOptionNames("nodeOptions", nodeOptions ?? {}, OPTION_NAMES);
     const cluster = IDS.slice(0, checkInteger("nodes", nodes, 1, 9)).map((name) => ({ name, address: firstAddress(name) }));
     this.#factory = factory;
     // Segments are filled with zeros in advance, which takes memory here.
@@ -148,13 +146,11 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     change: ((id: string) => Next) | RestartOptions<Next> = {},
   ): Promise<TestNode<Next>> {
     const old = this.#process(node);
-    const isOptions = Object.keys(change ?? {}).every((name) => name === "stateMachine" || name === "nodeOptions");
-    if (typeof change !== "function" && (typeof change !== "object" || change === null || !isOptions || "apply" in change))
-      throw invalid(
-        `restart was given ${shown(change)}: pass a function that creates an empty state machine, or { stateMachine, nodeOptions }`,
-      );
+    if (typeof change !== "function") checkOptionNames("restart", change, ["stateMachine", "nodeOptions"]);
+    if (typeof change !== "function" && "apply" in change) checkFactory(change);
     const { stateMachine: factory, nodeOptions }: RestartOptions<Next> =
       typeof change === "function" ? { stateMachine: change } : change;
+    checkOptionNames("nodeOptions", nodeOptions ?? {}, OPTION_NAMES);
     const stateMachine = factory === undefined ? old.options.stateMachine : machineOf(old.id, factory);
     const options = { ...old.options, ...nodeOptions, id: old.id, stateMachine };
     this.#reportMs = Math.max(this.#reportMs, 2 * checkNodeOptions(options).heartbeatIntervalMs);
@@ -238,7 +234,8 @@ class ScriptedCluster implements TestCluster<StateMachine> {
   }
 
   async advance(ms: number): Promise<void> {
-    if (ms > MAX_WAIT_MS) throw invalid(`ms is ${ms}: advance simulates at most an hour, so use skip to reach a later timer`);
+    if (typeof ms === "number" && ms > MAX_WAIT_MS)
+      throw invalid(`ms is ${ms}: advance simulates at most an hour, so use skip to reach a later timer`);
     await this.#run.call(this.#run.time.sleep(checkInteger("ms", ms, 0, MAX_WAIT_MS)));
   }
 
@@ -273,7 +270,7 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     find: () => Found | Promise<Found> | undefined,
     options: WaitOptions = {},
   ): Promise<Awaited<Found>> {
-    checkOptionNames("a wait", options, ["timeoutMs"], "{ timeoutMs }");
+    checkOptionNames("a wait", options, ["timeoutMs"]);
     const timeoutMs = checkInteger("timeoutMs", options.timeoutMs ?? WAIT_MS, 0, MAX_WAIT_MS);
     const { time, call } = this.#run;
     let isOver = false;

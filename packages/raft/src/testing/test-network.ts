@@ -21,10 +21,8 @@ export class TestNetwork {
   }
 
   set(options: NetworkOptions): void {
-    checkOptionNames("setNetwork", options, [], "{ loss: 0.1 }");
-    const { loss = 0, reorder = 0, delayMs, drop, ...rest } = options;
-    const [unknown] = Object.keys(rest);
-    if (unknown !== undefined) throw invalid(`setNetwork has no option ${unknown}: use loss, delayMs, reorder or drop`);
+    checkOptionNames("setNetwork", options, ["loss", "delayMs", "reorder", "drop"]);
+    const { loss = 0, reorder = 0, delayMs, drop } = options;
     if (drop !== undefined && typeof drop !== "function") throw invalid(`drop is ${shown(drop)}: pass a function`);
     const [low, high] = Array.isArray(delayMs) ? (delayMs as unknown[]) : [delayMs, delayMs];
     const delayLow = delayMs === undefined ? FAIR_WEATHER.delayLow : thousandths("delayMs", low, 0, MAX_DELAY_MS);

@@ -133,17 +133,13 @@ describe("on a test machine", () => {
   });
 });
 
-it("an invalid query is ignored with a warning, because released versions ignored the option", async () => {
-  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  const shop = define({ version: 1, queries: { order: () => 0, limit: 5, later: async () => 1, count: () => 7 } });
-  define({ queries: ["SELECT 1"] });
-  expect(warned.mock.calls.map(([text]) => String(text).split(":")[0])).toEqual(
-    ['the query "order"', 'the query "limit"', 'the query "later"', "queries (a list of 1)"].map(
-      (what) => `defineMachine ignores ${what}`,
-    ),
-  );
-  const calls = shop.at(createTestMachine(shop));
-  expect([Object.keys(calls), await calls.order("anvil")]).toEqual([["order", "count"], 1]);
+it.each([
+  [{ order: () => 0 }, "queries.order has a reserved name, or that of a command"],
+  [{ limit: 5 }, "queries.limit is 5: it must be a synchronous function"],
+  [{ later: async () => 1 }, "queries.later is the function later: it must be a synchronous function"],
+  [["SELECT 1"], "queries is a list of 1: it must be a plain object of functions"],
+])("the queries %o are refused", (queries, message) => {
+  expect(() => define({ version: 1, queries })).toThrow(message);
 });
 
 it("the types are exact, and programs without queries keep theirs", () => {
@@ -176,15 +172,5 @@ it("the types are exact, and programs without queries keep theirs", () => {
     shop.at(other);
     // @ts-expect-error: a function cannot travel.
     shop.client(route);
-    const initial = { n: 0 };
-    const odd = defineMachine({
-      initial,
-      commands: { add: () => 1 },
-      queries: { add: () => "", later: async () => 1, limit: 5 },
-    });
-    expectTypeOf<keyof ReturnType<typeof odd.at>>().toEqualTypeOf<"add">();
-    defineMachine({ ...{ queries: ["SELECT 1"] }, initial, commands: { add: (state) => state.n++ } });
-    defineMachine({ ...{ queries: context.getStore() }, initial, commands: { add: (state) => state.n++ } });
-    defineMachine<typeof initial, { add: () => number }>({ ...{ queries: "all" }, initial, commands: { add: () => 1 } });
   });
 });

@@ -1,47 +1,10 @@
-/**
- * Passes each option of a machine the values that users commonly pass. The compiler checks the table against the options' types.
- */
+/** The values that options convert. The `public-calls` tests of the quorate package cover those that they refuse. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "@quorate/test-support";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
-import {
-  type ChangeOptions,
-  defineMachine,
-  type EventHandling,
-  type HandleOptions,
-  type MachineOptions,
-  type OpenSessionOptions,
-  openRaftNode,
-  type PageOptions,
-  type RaftNode,
-} from "../../src/index.js";
-import { MACHINE_OPTIONS } from "../../src/runtime/api/machine-options.js";
-import { NODE_CALL_OPTIONS } from "../../src/runtime/api/node-call-options.js";
-
-type Definition = MachineOptions<object, object>;
-/** These are not plain values, or depend on `version`. */
-type CheckedOnTheirOwn =
-  | "heldInitial"
-  | "initial"
-  | "commands"
-  | "queries"
-  | "codec"
-  | "migrations"
-  | "events"
-  | "limits"
-  | "version"
-  | "holdAtVersion";
-type Rules<Options> = Record<keyof NonNullable<Options>, unknown>;
-
-const TABLE: {
-  defineMachine: Rules<Omit<Definition, CheckedOnTheirOwn>>;
-  limits: Rules<Definition["limits"]>;
-  page: Rules<PageOptions>;
-  handle: Rules<HandleOptions>;
-  close: Rules<Parameters<EventHandling["close"]>[0]>;
-} = MACHINE_OPTIONS;
+import { expect, onTestFinished, test } from "vitest";
+import { defineMachine, openRaftNode } from "../../src/index.js";
 
 const define = (options: object = {}) =>
   defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state, by: number) => (state.count += by) }, ...options });
@@ -55,68 +18,40 @@ async function open() {
   return node;
 }
 
-function spyOnWarnings() {
-  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-  onTestFinished(() => warn.mockRestore());
-  return warn;
-}
-
-const CALLS: Record<keyof typeof TABLE, (node: Awaited<ReturnType<typeof open>>, options: object) => Promise<unknown>> = {
-  defineMachine: async (_, options) => define(options),
-  limits: async (_, limits) => define({ limits }),
-  page: (node, options) => counter.admin(node).timers(options),
-  handle: async (node, options) => counter.handle(node, {}, options).close(),
-  async close(node, options) {
-    await using handling = counter.handle(node, {});
-    await handling.close(options);
-  },
-};
-
-describe.each(Object.keys(TABLE) as (keyof typeof TABLE)[])("%s", (call) => {
-  test.each(Object.entries(MACHINE_OPTIONS[call]))(
-    "%s converts an unambiguous value, and reports any other",
-    async (option, rule) => {
-      const [node, warn] = [await open(), spyOnWarnings()];
-      const attempt = (value: unknown): Promise<unknown> => CALLS[call](node, { [option]: value });
-      for (const meant of [500, false].filter(rule.accepts)) await attempt(String(meant));
-      expect(warn).not.toHaveBeenCalled();
-      const message = new RegExp(`${option} is .+: it must be ${rule.values}$`);
-      for (const value of ["5s", "", Number.NaN, -1, 1.5, {}, Symbol("x")]) {
-        warn.mockClear();
-        if (rule.fallback?.(value)) {
-          await attempt(value);
-          expect(warn.mock.calls).toEqual([[expect.stringMatching(message), "QuorateWarning"]]);
-        } else await expect(attempt(value)).rejects.toThrow(message);
-      }
-    },
-  );
+test("a machine takes numbers and switches as strings", async () => {
+  const node = await open();
+  define({ version: 2, holdAtVersion: "1", strict: "true", timeLimitMs: "500", limits: { timers: "5" } });
+  expect(await counter.admin(node).timers({ limit: "5" } as never)).toEqual([]);
+  await counter.handle(node, {}, { concurrency: "2" } as never).close({ timeoutMs: "500" } as never);
 });
 
 test("a client and an admin take numbers as strings", async () => {
   const node = await open();
-  const options = { timeoutMs: "5000", onlyInTerm: String(node.status().currentTerm) } as never;
-  await counter.client(node, options).add(1);
+  const options = { timeoutMs: "5000" } as never;
+  await counter.client(node, { timeoutMs: "5000", onlyInTerm: String(node.status().currentTerm) } as never).add(1);
   await counter.client(node, { session: await node.openSession(options), timeoutMs: "5000" as never }).add(1);
   expect(await counter.client(node, options).read(({ count }) => count)).toBe(2);
   expect(await counter.admin(node, options).repair(({ count }) => count)).toBe(2);
-  await expect(counter.client(node, { timeoutMs: "5s" as never }).add(1)).rejects.toThrow(
-    'timeoutMs is "5s": it must be a number',
-  );
 });
 
-test("a string converts holdAtVersion, but never makes a machine versioned", async () => {
-  const [node, warn] = [await open(), spyOnWarnings()];
-  define({ version: 2, holdAtVersion: "1" });
-  expect(() => define({ version: "1" }).admin(node)).toThrow("admin needs a versioned machine");
-  expect(warn.mock.calls).toEqual([[expect.stringContaining('ignores version ("1")'), "QuorateWarning"]]);
+test("a string never makes a machine versioned, because that would convert its stored state", () => {
+  expect(() => define({ version: "1" })).toThrow('version is "1": it must be a whole number from 1 to 10000');
 });
 
-NODE_CALL_OPTIONS satisfies {
-  openSession: Rules<Omit<OpenSessionOptions, "signal" | "resume">>;
-  resume: Rules<OpenSessionOptions["resume"]>;
-  change: Rules<ChangeOptions & { learner: boolean }>;
-  close: Rules<Parameters<RaftNode["close"]>[0]>;
-};
+test("a null option is not set, and a controller stands for its signal", async () => {
+  const node = await open();
+  expect(await counter.client(node, { signal: null, timeoutMs: null } as never).add(1)).toBe(1);
+  const controller = new AbortController();
+  controller.abort();
+  await expect(counter.client(node, { signal: controller } as never).add(1)).rejects.toMatchObject({ code: "aborted" });
+});
+
+test("a session is resumed from a record with further keys", async () => {
+  const node = await open();
+  const { id, nextSequence } = await node.openSession();
+  const saved = { id, nextSequence, command: "add" };
+  expect((await node.openSession({ resume: saved })).id).toBe(id);
+});
 
 test("a node's own calls take numbers and switches as strings", async () => {
   const node = await open();
@@ -135,15 +70,20 @@ test("a node's own calls take numbers and switches as strings", async () => {
   expect(node.status().members).toMatchObject([{ voter: true }, { name: "b", voter: false }]);
 });
 
-test("a node's own calls warn about an invalid value that earlier releases accepted", async () => {
+test("a number out of its range is refused", async () => {
   const node = await open();
-  const events = node.events();
-  await node.membership.wait({ waitFor: "commit" } as never);
-  await node.close({ handOver: "no" } as never);
-  const warnings: string[] = [];
-  for await (const event of events) if (event.type === "warning") warnings.push(event.message);
-  expect(warnings).toEqual([
-    'change: waitFor is "commit", so it is ignored: it must be "done" or "committed"',
-    'close: handOver is "no", so true is used: it must be true or false',
-  ]);
+  const refusal = { code: "invalidArgument", outcome: "not-executed" };
+  for (const wrong of [
+    { expireAfterMs: 0 },
+    { resume: { id: 0, nextSequence: 1 } },
+    { resume: { id: 1, nextSequence: 1.5 } },
+    { timeoutMs: -1 },
+    { timeoutMs: 86_400_001 },
+  ])
+    await expect(node.openSession(wrong)).rejects.toMatchObject(refusal);
+  await expect(node.transferLeadership({ timeoutMs: 0 })).rejects.toMatchObject(refusal);
+  await expect(node.read(() => 0, { consistency: { atLeast: -1 } })).rejects.toMatchObject(refusal);
+  await expect(node.read(() => 0, { consistency: "strong" as never })).rejects.toThrow(
+    'consistency is "strong": it must be "linearizable", "lease", "stale" or { atLeast: index }',
+  );
 });

@@ -130,12 +130,6 @@ describe("a function that exceeds its limit", () => {
     await expect(leader.client.work()).rejects.toThrow(STOPPED);
     expect(guards).toEqual([]);
   });
-
-  test("an invalid allowTermination causes a warning", () => {
-    const emitWarning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    start(endless, { allowTermination: "no" as never });
-    expect(emitWarning).toHaveBeenCalledWith(expect.stringContaining('allowTermination is "no"'), "QuorateWarning");
-  });
 });
 
 describe("a pause", () => {

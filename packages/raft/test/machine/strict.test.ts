@@ -4,7 +4,7 @@ import { defineMachine, plainCopy } from "../../src/index.js";
 import { createClock } from "../../src/platform/clock.js";
 import type { TimeLimit } from "../../src/runtime/api/time-limit.js";
 import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
-import { LocalLeader, localClient, replayed, restored } from "./local.js";
+import { LocalLeader, replayed, restored } from "./local.js";
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -52,20 +52,11 @@ test("a machine that is not strict hides a key only for the whole word, and warn
   expect(warnings).toEqual([expect.stringMatching(/hid the inherited key constructor.*strict\.test\.ts.*strict: true/)]);
 });
 
-test("strict never affects a classic command, and only warns without a version", async () => {
-  const warnings = captureWarnings();
-  const { client } = localClient(defineMachine({ strict: true, initial, commands }));
-  expect(await client.store("constructor")).toEqual({ found: "undefined" });
-  expect(warnings).toEqual([expect.stringContaining("defineMachine ignores strict")]);
+test("strict needs a version, and never affects a classic command", () => {
+  expect(() => defineMachine({ strict: true, initial, commands })).toThrow("strict has no effect without version");
   const converting = defineMachine({ version: 1, strict: true, initial, commands });
   const { state } = replayed(converting, [converting.prepare("store", "constructor").command]);
   expect(Object.values(state).at(-1)).toEqual({ found: "undefined" });
-});
-
-test("an invalid value of strict is a warning", () => {
-  const warnings = captureWarnings();
-  start({} as never);
-  expect(warnings).toEqual([expect.stringContaining("the machine is not strict")]);
 });
 
 /** Every reading of this clock takes a millisecond. */

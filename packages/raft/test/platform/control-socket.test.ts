@@ -77,13 +77,13 @@ test("does not exist with localSocket: false, or on a replaced disk", async () =
   expect(warnings.join()).not.toContain(CONTROL_SOCKET);
 });
 
-test("an invalid option, and a socket that cannot be created, only cause warnings", async ({ skip }) => {
+test("a socket that cannot be created only causes a warning", async ({ skip }) => {
   skip(process.platform === "win32", "needs Unix domain sockets");
   const directory = processes.folder();
   mkdirSync(join(directory, CONTROL_SOCKET));
   const { warnings, logger } = recorder();
-  await using _node = await open(directory, { logger, localSocket: "/run/app.sock" as never });
-  expect(warnings.join()).toMatch(/localSocket is "\/run\/app.sock", and is ignored.*cannot reach this member.*EISDIR/);
+  await using _node = await open(directory, { logger });
+  expect(warnings.join()).toMatch(/cannot reach this member.*EISDIR/);
 });
 
 test("a bad request gets an error, and the node keeps running", async () => {

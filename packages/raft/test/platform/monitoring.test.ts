@@ -109,7 +109,6 @@ describe("logger", () => {
   test.each<[string, NodeLogger, string]>([
     ["throws", { debug: broken, info: broken, warn: broken, error: broken }, "the logger failed"],
     ["rejects", { info: rejecting, warn: rejecting, error: rejecting }, "the logger failed"],
-    ["is no logger", "verbose" as unknown as NodeLogger, 'logger is "verbose", and is ignored'],
   ])("a logger that %s causes one process warning, and the node keeps running", async (_what, logger, warning) => {
     const emitWarning = vi.spyOn(process, "emitWarning").mockReturnValue();
     const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), logger }));
@@ -230,14 +229,13 @@ test("a replica logs its own messages and its node's events, and has metrics bef
   const discover = cluster.map(({ address }) => address);
   const logger = new Recorder();
   const options = { directory, discover, expect: 1, insecure: true, electionTimeoutMs: 200, stateMachine: counter, logger };
-  const replica = await closedLater(openReplica({ ...options, address: discover[0] ?? "", zone: "z".repeat(65) }));
+  const replica = await closedLater(openReplica({ ...options, address: discover[0] ?? "" }));
   const member = `member="${replica.status().name}"`;
   expect(parse(replica.metrics()).get(`replica_ready{${member}}`)).toBe(0);
   await replica.ready;
   expect(Object.fromEntries(parse(replica.metrics()))).toMatchObject({ [`replica_ready{${member}}`]: 1, [`up{${member}}`]: 1 });
   const lines = logger.calls.map(([, line]) => String(line));
   expect(lines).toContainEqual(expect.stringContaining("leader is"));
-  expect(lines).toContainEqual(expect.stringMatching(/^zone is .* ignored/));
 });
 
 test("only a complete backup with a quorum is reported, and a restarted node reports none", async () => {

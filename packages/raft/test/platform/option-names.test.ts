@@ -3,12 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "@quorate/test-support";
-import { afterAll, afterEach, expect, test, vi } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { defineMachine, openRaftHost, openRaftNode, openReplica, RaftError } from "../../src/index.js";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-names-"));
 afterAll(() => rmSync(folder, { recursive: true }));
-afterEach(() => vi.restoreAllMocks());
 
 const stateMachine = defineMachine({ initial: { count: 0 }, commands: { add: (state) => ++state.count } });
 let directories = 0;
@@ -37,11 +36,16 @@ test("a directory that was created with the original option names opens with the
   expect(second.status()).toMatchObject({ id: "a", clusterId });
 });
 
-test("if both names are set, the original one wins with a warning", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  await using node = await openRaftNode({ ...(await base()).options, id: "a", name: "my-application" });
+test("an option and its alias must not differ", async () => {
+  const { options } = await base();
+  expect(await errorOf(openRaftNode({ ...options, id: "a", name: "b" }))).toMatchObject({ reason: "conflictingOptions" });
+  await using node = await openRaftNode({ ...options, id: "a", name: "a" });
   expect(node.status().id).toBe("a");
-  expect(warn.mock.calls).toEqual([[expect.stringMatching(/^name is ignored, because its alias id is set/), "QuorateWarning"]]);
+});
+
+test.each([{ clusterToken: "blue" }, { leases: true }])("%j must not be inherited", async (inherited) => {
+  const options = Object.assign(Object.create(inherited) as object, (await base()).options, { name: "a" });
+  expect((await errorOf(openRaftNode(options))).message).toContain("is part of the cluster's identity");
 });
 
 test("inherited options survive the translation", async () => {

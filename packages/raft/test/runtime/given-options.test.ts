@@ -58,27 +58,19 @@ const GIVEN: readonly (readonly [string, unknown, string])[] = [
   ["no machine", { stateMachine: undefined }, "stateMachine is missing: write () => new Counter()"],
   ["a number given as a string", { electionTimeoutMs: "1000" }, 'electionTimeoutMs is "1000": it must be a whole number from 10'],
   ["leases given as a string", { leases: "false" }, 'leases is "false": it must be true or false'],
-  [
-    "an option name without its unit",
-    { electionTimeout: 500 },
-    "has no option electionTimeout (it is 500): did you mean electionTimeoutMs?",
-  ],
+  ["an option name without its unit", { electionTimeout: 500 }, "has no option electionTimeout: did you mean electionTimeoutMs?"],
   [
     "an option name with a missing word",
     { snapshotEntries: 5 },
-    "has no option snapshotEntries (it is 5): did you mean snapshotLogEntries?",
+    "has no option snapshotEntries: did you mean snapshotLogEntries?",
   ],
   [
     "an option name with the wrong capitalization",
     { clustertoken: "x" },
-    'has no option clustertoken (it is "x"): did you mean clusterToken?',
+    "has no option clustertoken: did you mean clusterToken?",
   ],
-  [
-    "an option name with its words swapped",
-    { tokenCluster: "x" },
-    'has no option tokenCluster (it is "x"): did you mean clusterToken?',
-  ],
-  ["a typo in an option name", { prioritiy: 3 }, "has no option prioritiy (it is 3): did you mean priority?"],
+  ["an option name with its words swapped", { tokenCluster: "x" }, "has no option tokenCluster: did you mean clusterToken?"],
+  ["a typo in an option name", { prioritiy: 3 }, "has no option prioritiy: did you mean priority?"],
 ];
 
 function options(wrong: unknown): RaftNodeOptions {
@@ -120,10 +112,11 @@ test("an error that the factory throws becomes the cause of the reported error",
   await expect(openRaftNode(options({ stateMachine }))).rejects.toMatchObject(refusal);
 });
 
-test("unrelated fields of a configuration that is spread into the options are accepted", async () => {
-  const configuration = { logLevel: "info", port: 80, timeoutMs: 5, addresses: [], electionTimeout: 900, electionTimeoutMs: 9 };
-  // The only complaint is about the value.
-  await expect(openRaftNode(options(configuration))).rejects.toThrow("electionTimeoutMs is 9: it must be");
+test("an unrelated key is refused without its value, unless it is undefined", async () => {
+  await expect(openRaftNode(options({ databaseUrl: "postgres://password" }))).rejects.toThrow(
+    /^openRaftNode has no option databaseUrl: remove it$/,
+  );
+  await expect(openRaftNode(options({ databaseUrl: undefined, priority: -1 }))).rejects.toThrow("priority is -1: it must be");
 });
 
 test("the simulator validates its workload in the same way", () => {

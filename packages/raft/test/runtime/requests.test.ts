@@ -56,12 +56,6 @@ test("commands and reads time out on a node that is waiting for the initial memb
   expect(host.status()).toMatchObject({ state: "founding", pendingProposals: 0, pendingReads: 0 });
 });
 
-test("an invalid consistency is named in the error, and not mistaken for an index", () => {
-  const reported: (string | undefined)[] = [];
-  submitRead(memberWithoutPeers().host, "strong" as "stale", undefined, (error) => reported.push(error?.message));
-  expect(reported).toEqual(['consistency is "strong": it must be "linearizable", "lease", "stale" or { atLeast: index }']);
-});
-
 test("a restarted node uses higher request IDs, so a late response to an old request matches nothing", () => {
   const disk = new BytesDisk();
   const numbers: number[] = [];

@@ -95,7 +95,6 @@ describe("leadership", () => {
     const leader = nodes.lead();
     const [one, two] = others(nodes, leader);
     expect(transfer(nodes, leader, "z").error).toMatchObject({ code: "unknownMember", retry: "never" });
-    expect(transfer(nodes, leader, one, -1).error).toMatchObject({ code: "invalidArgument" });
     nodes.node(one).clock.pause();
     submitTransfer(nodes.node(leader).host, one, 5000, () => undefined);
     expect(transfer(nodes, leader, two).error).toMatchObject({ code: "transferring" });

@@ -2,7 +2,7 @@
  * Automatic compaction of history, in etcd's two modes (server/etcdserver/api/v3compactor). Only the leader compacts, but every
  * member runs the schedule, so that a new leader continues where the previous one left off.
  */
-import { inspect } from "node:util";
+import { checkOptionNames, conflictingOptions, numberFrom, oneOf, readOption } from "@quorate/raft/internal";
 
 /** Retains history by age or by number of revisions. */
 export type AutoCompaction =
@@ -35,13 +35,17 @@ const SAMPLES_PER_PERIOD = 16;
 const ETCD_SAMPLES_PER_INTERVAL = 10;
 const REVISION_INTERVAL_MS = 300_000;
 
-/** Earlier releases accepted any value, so a mistake causes a warning instead of an error. */
-export function mistakeIn(settings: AutoCompaction | null): string | null {
-  if (settings === null || (settings.mode === "periodic" ? settings.periodMs : settings.revisions) >= 0) return null;
-  return (
-    `autoCompaction is ${inspect(settings)}, so history is compacted only when space runs low: ` +
-    'pass null, or an object such as { mode: "periodic", periodMs: 300000 } or { mode: "revision", revisions: 1000 }'
-  );
+/** Throws a RaftError unless `given` is null or an `AutoCompaction`. */
+export function checkAutoCompaction(option: string, given: unknown): void {
+  if (given === null) return;
+  checkOptionNames(option, given, ["mode", "periodMs", "schedule", "revisions"], '{ mode: "periodic", periodMs: 300000 }');
+  const { mode, schedule = "etcd", periodMs, revisions } = given as Record<string, unknown>;
+  readOption(`${option}.mode`, oneOf("periodic", "revision"), mode);
+  readOption(`${option}.schedule`, oneOf("etcd"), schedule);
+  if (mode === "periodic") readOption(`${option}.periodMs`, numberFrom(0), periodMs);
+  else readOption(`${option}.revisions`, numberFrom(0), revisions);
+  if (periodMs !== undefined && revisions !== undefined)
+    throw conflictingOptions(`${option}.periodMs`, `${option}.revisions`, "remove the one that the mode does not use");
 }
 
 export function scheduleOf(settings: AutoCompaction, nowMs: number): CompactionSchedule {

@@ -12,7 +12,7 @@ import { alarmCommand, commandOnBehalfOf, encodeCommand, type KvMachine, SYSTEM 
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { Lane } from "../lanes.js";
 import { Poll } from "../poll.js";
-import { type AutoCompaction, type CompactionSchedule, mistakeIn, scheduleOf } from "./auto-compaction.js";
+import { type AutoCompaction, type CompactionSchedule, scheduleOf } from "./auto-compaction.js";
 import { freeCompacted } from "./free-compacted.js";
 import { LogPressure } from "./log-pressure.js";
 
@@ -62,8 +62,6 @@ export class DataQuota {
     this.#node = node;
     this.#memberId = memberId;
     this.#schedule = autoCompaction === null ? null : scheduleOf(autoCompaction, nowMs());
-    const mistake = mistakeIn(autoCompaction);
-    if (mistake !== null) options.warn?.(mistake);
     this.#nowMs = nowMs;
     // A late sample and a late compaction both lengthen the retention.
     const idleMs = autoCompaction?.mode === "periodic" ? autoCompaction.periodMs / 100 : IDLE_CHECK_INTERVAL_MS;

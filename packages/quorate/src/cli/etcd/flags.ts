@@ -2,7 +2,7 @@
  * Every flag of etcd 3.4 to 3.7, with its type and what `quorate etcd` does with it. A flag that protects something is never
  * ignored: it is either supported or refused.
  */
-import { closest } from "../sources/layer.js";
+import { nearestName } from "@quorate/raft/internal";
 
 export type FlagType = "string" | "boolean" | "integer" | "duration";
 
@@ -151,6 +151,6 @@ export function flagNamed(spelling: string): Flag | undefined {
 
 /** The remedy for an unknown name. */
 export function suggestion(name: string, spell: (flag: string) => string): string {
-  const meant = closest(name.replace(/^experimental-/, ""), FLAG_NAMES);
+  const meant = nearestName(name.replace(/^experimental-/, ""), FLAG_NAMES);
   return meant === undefined ? HELP : `did you mean ${spell(meant)}?`;
 }

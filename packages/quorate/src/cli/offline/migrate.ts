@@ -38,7 +38,7 @@ export async function importSnapshot(given: ImportCommand, host: OfflineHost): P
       bump?.change(machine);
       return machine;
     };
-    return intoNewDirectory(directory, () => importDirectory(directory, { name, cluster, token }, load, progress));
+    return intoNewDirectory(directory, () => importDirectory(directory, { name, cluster, token }, load, progress.options));
   });
   for (const warning of warnings) host.warn(`${file} ${warning}`);
   if (machine.sizeInBytes > quotaBytes)
@@ -139,7 +139,7 @@ async function exportFrom(command: ExportCommand, progress: ProgressDisplay): Pr
     const { machine, leftOut } = await loadDirectory(source, newMachine, { uncommitted, onProgress: progress.onProgress });
     return { ...(await convert(machine, file, progress)), leftOut };
   }
-  return await convert(await loadBackup(source, newMachine, progress), file, progress);
+  return await convert(await loadBackup(source, newMachine, progress.options), file, progress);
 }
 
 /** A server that is too old to convert its data sends a backup, which is converted here. */
@@ -147,8 +147,8 @@ async function save({ format, chunks }: Download, file: string, progress: Progre
   if (format === "etcd") return { bytes: await writeEtcdSnapshot(file, chunks, progress), contents: null };
   const backup = temporaryName(file);
   try {
-    await writeBackupFile(backup, blobsOf(chunks), progress);
-    return await convert(await loadBackup(backup, newMachine, progress), file, progress);
+    await writeBackupFile(backup, blobsOf(chunks), progress.options);
+    return await convert(await loadBackup(backup, newMachine, progress.options), file, progress);
   } finally {
     await rm(backup, { force: true });
   }

@@ -44,6 +44,9 @@ export class ProgressDisplay {
     showProgress(lineOf(update));
   };
 
+  /** For the library's functions. */
+  readonly options = { onProgress: this.onProgress };
+
   /** Waits for something that may never report progress, such as a silent server. Calls must not overlap. */
   unlessInterrupted<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {

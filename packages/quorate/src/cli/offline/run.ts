@@ -133,7 +133,7 @@ function backUpServer(source: Command<"backup">, file: string, host: OfflineHost
       ({ endpoint, format, chunks }) => {
         if (format === "etcd")
           throw new CommandFailure(`${endpoint} is an etcd server: use etcdctl snapshot save, and then quorate import`);
-        return writeBackupFile(file, blobsOf(chunks), progress);
+        return writeBackupFile(file, blobsOf(chunks), progress.options);
       },
     ),
   );
@@ -198,7 +198,7 @@ function temporaryFolder(): string {
 
 async function check(command: Command<"check">, host: OfflineHost): Promise<ExitCode> {
   refuseUnlessBackup(command.file);
-  const backup = await withProgress(host, (progress) => checkBackup(command.file, progress));
+  const backup = await withProgress(host, (progress) => checkBackup(command.file, progress.options));
   report(host, command, [summaryLine(command.file, backup)], backupFacts(command.file, backup));
   return 0;
 }
@@ -235,7 +235,7 @@ async function restore(command: Command<"restore">, host: OfflineHost): Promise<
   );
   const bump = bumpOf(command, isCustom, host);
   const made = await withProgress(host, (progress) =>
-    intoNewDirectory(directory, () => restoreDirectory(file, directory, cluster, bump, progress)),
+    intoNewDirectory(directory, () => restoreDirectory(file, directory, cluster, bump, progress.options)),
   );
   if (cluster.address === NO_ADDRESS) await recordToken(directory, cluster.token);
   const lines = [

@@ -2,10 +2,11 @@
  * Reads the options of a command from a YAML or JSON file, whose keys are the options' long names. Errors give line numbers and
  * never quote values, because the file may contain the secret.
  */
+import { nearestName } from "@quorate/raft/internal";
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from "yaml";
 import { usage } from "../failure.js";
 import { shown } from "../parsing/values.js";
-import { closest, type Given, isUnset, type Setting } from "./layer.js";
+import { type Given, isUnset, type Setting } from "./layer.js";
 import { readTextFile } from "./text-file.js";
 
 const FORM = 'write one option per line, such as "name: a"';
@@ -34,7 +35,7 @@ export async function fromConfigFile(settings: ReadonlyMap<string, Setting>, pat
     const location = at(isNode(key) ? key.range[0] : 0);
     const setting = names.includes(name) ? settings.get(name) : undefined;
     if (setting === undefined) {
-      const meant = closest(name, names);
+      const meant = nearestName(name, names);
       const remedy =
         meant === undefined ? "the keys are the options in quorate serve --help, without --" : `did you mean ${meant}?`;
       throw usage(`${location} has the unknown key ${shown(name.replace(/[:=\s].*/s, "…"))}: ${remedy}`);

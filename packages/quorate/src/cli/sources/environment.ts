@@ -1,5 +1,6 @@
 /** Reads the options of a command from `QUORATE_*` environment variables. */
-import { closest, type Given, isUnset, type Setting, variableOf } from "./layer.js";
+import { nearestName } from "@quorate/raft/internal";
+import { type Given, isUnset, type Setting, variableOf } from "./layer.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -25,7 +26,7 @@ export function fromEnvironment(
     // A Windows .env file leaves a carriage return at the end of each value.
     const text = value.trim();
     if (setting === undefined) {
-      const meant = closest(variable.slice(PREFIX.length), names);
+      const meant = nearestName(variable.slice(PREFIX.length), names);
       warn(
         `${variable} is ignored, because it matches no option${meant === undefined ? "" : `: did you mean ${variableOf(meant)}?`}`,
       );

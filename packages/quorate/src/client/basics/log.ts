@@ -1,7 +1,7 @@
 /** Where a store reports what it cannot throw: to the application's logger if there is one, and otherwise as process warnings. */
 
 import { inspect } from "node:util";
-import { detached } from "@quorate/raft/internal";
+import { detached, type OptionRule } from "@quorate/raft/internal";
 import { describeError } from "./errors.js";
 
 /** The part of pino's interface that the store uses. `console` fits too. */
@@ -99,15 +99,15 @@ function writerOf(given: object): Write | null {
   };
 }
 
-/** Reads the option `logger`. */
+export const LOGGER: OptionRule = {
+  values: `an object with the methods ${LEVELS.join(", ")}`,
+  accepts: (value) => value !== null && writerOf(value as object) !== null,
+};
+
+/** `given` must be valid by the rule `LOGGER`. */
 export function logOf(given: Logger | MessageLogger | undefined): Log {
-  if (given === undefined || given === null) return PROCESS_LOG;
-  const write = writerOf(given);
-  if (write === null) {
-    const remedy = `pass an object with the methods ${LEVELS.join(", ")}`;
-    emitWarning(`logger is ${inspect(given, { depth: 0 })}, so it is ignored: ${remedy}`);
-    return PROCESS_LOG;
-  }
+  const write = given === undefined ? null : writerOf(given);
+  if (write === null) return PROCESS_LOG;
   const logger = createLogger((level, fields, message) => {
     try {
       detached(() => write(level, fields, message));

@@ -56,7 +56,7 @@ export async function once(context: LockContext, name: string, body: Call["body"
   const admission = callers.admission();
   const marker = keyBytes(ONCE_PREFIX + name);
   const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;
-  const keepSeconds = ttlSecondsOf(calls.log, { ttlMs: options.keepMs });
+  const keepSeconds = ttlSecondsOf({ ttlMs: options.keepMs });
   const deadline = calls.clock.monotonicMs() + timeoutMs;
   const remainingMs = (): number => Math.max(0, Math.ceil(deadline - calls.clock.monotonicMs()));
   const waiting = (): RequestOptions => ({ signal, timeoutMs: Math.max(remainingMs(), MIN_REQUEST_MS) });

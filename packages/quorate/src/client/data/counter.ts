@@ -60,8 +60,8 @@ export class Counters {
     if (!Number.isSafeInteger(by)) throw invalid(`the increment of "${key}" is ${describeValue(by)}: it must be a safe integer`);
     this.#calls.check(signal);
     const waiting = this.#waiting.get(key) ?? new Set();
-    const { clock, log } = this.#calls;
-    const request = { by, ttlSeconds: ttlSecondsOf(log, { ttlMs }), codec, deadline: clock.monotonicMs() + timeoutMs };
+    const { clock } = this.#calls;
+    const request = { by, ttlSeconds: ttlSecondsOf({ ttlMs }), codec, deadline: clock.monotonicMs() + timeoutMs };
     let increment!: Increment;
     const result = new Promise<number>((resolve, reject) => {
       increment = {

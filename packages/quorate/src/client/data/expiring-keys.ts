@@ -6,12 +6,11 @@ import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
 import { MAX_KEY_TTL_MS } from "../basics/call-options.js";
 import { type Moment, now } from "../basics/clock.js";
 import { hasCode } from "../basics/errors.js";
-import type { Log } from "../basics/log.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
 import type { Lease } from "./lease.js";
 
-/** How long a written key lives. Without either option, it stays until it is deleted. */
+/** How long a written key lives. Pass at most one option. Without either, the key stays until it is deleted. */
 export interface LifetimeOptions {
   /** Attaches the key to this lease. The key is deleted when the lease expires or is released. */
   readonly lease?: Lease | undefined;
@@ -30,13 +29,9 @@ const MAX_SHARED_SECONDS = 60;
 const MAX_KEYS_PER_LEASE = 1000;
 const MAX_SHARED_LEASES = 1000;
 
-/** The TTL in whole seconds, or null for none. Earlier releases ignored `ttlMs`, so a conflict causes a warning instead of an error. */
-export function ttlSecondsOf(log: Log, options: LifetimeOptions | undefined): number | null {
-  const { lease, ttlMs } = options ?? {};
-  if (ttlMs === undefined) return null;
-  if (lease === undefined) return Math.ceil(ttlMs / 1000);
-  log.warnOnce("the option ttlMs is ignored, because lease is set too: pass only one of them");
-  return null;
+/** The TTL in whole seconds, or null for none. */
+export function ttlSecondsOf({ ttlMs }: LifetimeOptions = {}): number | null {
+  return ttlMs === undefined ? null : Math.ceil(ttlMs / 1000);
 }
 
 interface SharedLease {

@@ -93,7 +93,7 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
   async list(keys: Keys, options: LimitOptions = {}): Promise<Entry<Value>[]> {
     this.#checkOpen("transaction.list");
     checkKeys("transaction.list", keys);
-    options = readCallOptions(this.#calls.log, "transaction.list", options);
+    options = readCallOptions("transaction.list", options);
     const whole = rangeOf(keys);
     const { limit = Number.POSITIVE_INFINITY, includeLockKeys } = options ?? {};
     if (limit === 0) return [];
@@ -156,13 +156,12 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
   }
 
   put(key: string, value: Input, options: LifetimeOptions & LockKeyOptions = {}): void {
-    const { log } = this.#calls;
     this.#checkOpen("transaction.put");
     checkText("transaction.put", "key", key);
-    options = readCallOptions(log, "transaction.put", options);
+    options = readCallOptions("transaction.put", options);
     const { write, validated } = toWrite(this.#codec, key, value, options);
     if (validated !== null) this.#validations.push(validated);
-    this.#writes.set(keyId(write.key), { ...write, validated, ttlSeconds: ttlSecondsOf(log, options) });
+    this.#writes.set(keyId(write.key), { ...write, validated, ttlSeconds: ttlSecondsOf(options) });
   }
 
   delete(key: string): void {

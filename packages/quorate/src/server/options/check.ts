@@ -3,7 +3,6 @@ import type { ReplicaOptions } from "@quorate/raft";
 import {
   checkAddress,
   checkName,
-  checkOptionNames,
   conflictingOptions,
   formatAddress,
   type HostAndPort,
@@ -11,6 +10,7 @@ import {
   invalidValue,
   isEveryAddress,
   parseAddress,
+  readMemberOptions,
   validateReplicaOptions,
 } from "@quorate/raft/internal";
 import { authSettingsOf } from "../auth-settings.js";
@@ -22,13 +22,15 @@ import { withoutPeerSchemes } from "./peer-addresses.js";
 import { DEFAULT_LISTEN_CLIENT, ROWS, type ServerOptions } from "./table.js";
 import { checkFields } from "./types.js";
 
-/** The options for which a key with a similar name is an error. */
-export const STRICT_OPTION_NAMES = Object.keys(ROWS).filter((name) => ROWS[name]?.lenient !== true);
 const NEEDED = '{ name: "a", cluster: "a=127.0.0.1:2380", directory: "data/a" }';
+
+/** Returns the options as a plain object, and refuses unknown keys. */
+export function readServerOptions(given: ServerOptions): ServerOptions {
+  return readMemberOptions("openServer", given, Object.keys(ROWS), NEEDED);
+}
 
 /** Validates the options before anything is created, and returns the address to listen on for clients. */
 export function checkServerOptions(options: ServerOptions): HostAndPort {
-  checkOptionNames("openServer", options, STRICT_OPTION_NAMES, NEEDED);
   if (options.discover === undefined) checkName("name", options.name as string);
   if (typeof options.directory !== "string")
     throw invalidOption(

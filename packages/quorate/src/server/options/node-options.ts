@@ -13,20 +13,14 @@ import { ROWS, type ServerOptions } from "./table.js";
  */
 export const PEER_AUTO_TLS_KEY = "quorate peer auto TLS: a public key that authenticates nobody";
 
-/** The library reports any options that are missing. Options that only the library has are passed on too. */
+/** The library reports any options that are missing. */
 export function nodeOptions(
   options: ServerOptions,
   memory: MemoryPlan,
   observers: Pick<KvMachineOptions, "observer" | "onAuthState" | "onChange" | "onApply" | "counts">,
 ): RaftNodeOptions<KvMachine> {
-  const passed = Object.entries(options).filter(([name]) => !Object.hasOwn(ROWS, name) || ROWS[name]?.target !== undefined);
-  const {
-    snapshotLogBytes = memory.snapshotLogBytes,
-    segmentBytes = memory.segmentBytes,
-    listenPeer,
-    peerAddress,
-    peerTls,
-  } = options;
+  const passed = Object.entries(options).filter(([name]) => ROWS[name]?.target !== undefined);
+  const { snapshotLogBytes = memory.snapshotLogBytes, segmentBytes = memory.segmentBytes } = options;
   const maxEntryBytes = maxMessageBytesOf(options);
   const all = {
     // Writes wait for a snapshot when the log reaches `maxLogBytes`, so a snapshot must start before that, even if the state is
@@ -42,11 +36,6 @@ export function nodeOptions(
     stateMachine: () => new KvMachine({ maxMemoryBytes: memory.maxDataBytes, ...observers }),
     ...(maxEntryBytes !== null && { maxEntryBytes }),
     ...(options.peerAutoTls === true && { secret: PEER_AUTO_TLS_KEY }),
-    // The library prefers its original names, but a server has always preferred its own.
-    ...(options.discover === undefined && { id: undefined }),
-    ...(listenPeer !== undefined && { listenAddress: undefined }),
-    ...(peerAddress !== undefined && { address: undefined }),
-    ...(peerTls !== undefined && { tls: undefined }),
   };
   return all as unknown as RaftNodeOptions<KvMachine>;
 }

@@ -3,9 +3,9 @@
  * flag of `quorate serve` with its variable and config key, and the entry in docs/reference/server-options.md.
  */
 import type { Discover, Founder, PeerTlsOptions } from "@quorate/raft";
-import { NUMERIC_OPTIONS } from "@quorate/raft/internal";
+import { checkTlsPolicy, NUMERIC_OPTIONS } from "@quorate/raft/internal";
 import { DEFAULT_BEHAVIOR } from "../../api/behavior.js";
-import type { AutoCompaction } from "../../api/index.js";
+import { type AutoCompaction, checkAutoCompaction } from "../../api/space/auto-compaction.js";
 import { HIGHEST_MAX_TXN_OPS } from "../../protocol/kv/checks.js";
 import { CLIENT_URL_LIMIT_BYTES, CLIENT_URLS_LIMIT, NAME_LIMIT_BYTES } from "../../store/commands.js";
 import { type AuthOptions, type JwtOptions, MAX_TOKEN_TTL_MS } from "../auth-options.js";
@@ -15,6 +15,7 @@ import { isListener, type Listener } from "../listener.js";
 import type { ClientTlsOptions } from "../tls/options.js";
 import {
   address,
+  amount,
   boolean,
   choice,
   duration,
@@ -28,7 +29,6 @@ import {
   shortText,
   switchOr,
   text,
-  unchecked,
   url,
 } from "./types.js";
 
@@ -54,6 +54,11 @@ const clientUrl = shortText(CLIENT_URL_LIMIT_BYTES);
 function opaque<Value>(values: string): OptionType<Value> {
   return { values };
 }
+
+const autoCompaction: OptionType<AutoCompaction | null> = {
+  values: 'null, or an object such as { mode: "revision", revisions: 1000 }',
+  check: checkAutoCompaction,
+};
 
 export const SERVER_OPTIONS = {
   /**
@@ -95,16 +100,13 @@ export const SERVER_OPTIONS = {
   /** Several addresses or Unix sockets to listen on for clients, instead of `listenClient`. Requires an advertised URL. */
   clientListeners: option(
     list<Listener>("", 'an object such as { address: { host: "::1", port: 2379 } }', isListener, [1, 1024]),
-    { lenient: true },
   ),
   /** Several client URLs to advertise, instead of `advertiseClient`. */
   advertiseClientUrls: option(list("urls", clientUrl.values, clientUrl.accepts, [1, CLIENT_URLS_LIMIT]), {
-    lenient: true,
     help: "several client URLs to advertise, as url,url,…; replaces --advertise-client",
   }),
   /** The name in etcd's member list, which may be longer than `name`. Defaults to the member's name. */
   publishedName: option(shortText(NAME_LIMIT_BYTES), {
-    lenient: true,
     help: "the name that etcd clients see in the member list",
   }),
   /** The host:port to listen on for peers. Defaults to the address at which peers reach this member. */
@@ -182,7 +184,6 @@ export const SERVER_OPTIONS = {
   }),
   /** The size of the chunks in which this member, as leader, sends a snapshot: one chunk per round trip. Default 1 MiB. */
   snapshotChunkBytes: nodeNumber("snapshotChunkBytes", {
-    lenient: true,
     help: "the size of the chunks in which snapshots are sent, one per round trip",
   }),
   /** The size of a log segment file. The default depends on the memory budget. */
@@ -191,7 +192,7 @@ export const SERVER_OPTIONS = {
     help: "the size of each log segment file",
   }),
   /** Limits this member's memory budget. Defaults to the lowest of the process, container and machine limits. */
-  memoryBytes: option(unchecked(integer()), {
+  memoryBytes: option(amount(integer()), {
     default: "the limit of the process, container or machine",
     help: "the memory that this node may use",
   }),
@@ -199,7 +200,7 @@ export const SERVER_OPTIONS = {
    * The storage quota. Writes are rejected while the data, including its history, exceeds this size. Defaults to what fits in
    * this process's memory, up to 2 GiB.
    */
-  quotaBytes: option(unchecked(integer(1)), {
+  quotaBytes: option(amount(integer(1)), {
     default: "what fits in memory, at most 2147483648",
     help: "reject writes when a node's data exceeds this size",
   }),
@@ -207,7 +208,7 @@ export const SERVER_OPTIONS = {
    * The automatic compaction policy, or null to disable it. By default, history older than an hour is compacted, and newer
    * history too when the data approaches the quota.
    */
-  autoCompaction: option(opaque<AutoCompaction | null>('null, or an object such as { mode: "revision", revisions: 1000 }')),
+  autoCompaction: option(autoCompaction),
   /**
    * The maximum number of client connections. Beyond it, gRPC connections are closed, while health checks and metrics are still
    * served. Default: derived from the limits on open files and memory, at most 65,536.
@@ -218,19 +219,16 @@ export const SERVER_OPTIONS = {
   }),
   /** The maximum number of open calls on one client connection. Default 4,096. */
   maxConcurrentStreams: option(integer(1, MAX_INT32), {
-    lenient: true,
     default: 4096,
     help: "the maximum number of open calls on one connection",
   }),
   /** The maximum size of a write, at most 32 MiB. Set it on every member. Default 1.5 MiB, as in etcd. */
   maxRequestBytes: option(integer(1, MAX_REQUEST_BYTES), {
-    lenient: true,
     default: DEFAULT_BEHAVIOR.maxRequestBytes,
     help: "the maximum size of a write; set it on every node",
   }),
   /** The maximum number of operations in a transaction. Default 128, as in etcd. */
   maxTxnOps: option(integer(1, HIGHEST_MAX_TXN_OPS), {
-    lenient: true,
     default: DEFAULT_BEHAVIOR.maxTxnOps,
     help: "the maximum number of operations in a transaction",
   }),
@@ -253,12 +251,10 @@ export const SERVER_OPTIONS = {
   }),
   /** Like etcd, rejects member changes through etcd's API until the voters have been connected for 5 seconds. Default false. */
   strictReconfiguration: option(boolean, {
-    lenient: true,
     help: "reject member changes through etcd's API until the voters have been connected for 5 s",
   }),
   /** Whether gRPC health checks report NOT_SERVING while there is no leader. etcd's do not. Default true. */
   healthNeedsLeader: option(boolean, {
-    lenient: true,
     default: true,
     help: "pass gRPC health checks even without a leader, as etcd does",
   }),
@@ -295,7 +291,6 @@ export const SERVER_OPTIONS = {
   /** With `discover`: this replica's failure domain, such as an availability zone. Voters are spread across the zones. */
   zone: option(text("name"), {
     target: "discovery",
-    lenient: true,
     help: "this replica's failure domain, such as an availability zone; voters are spread across zones",
   }),
   /** With `discover`: how long a voter must be unresponsive before a standby replaces it. Default: 10 election timeouts. */
@@ -316,8 +311,8 @@ export const SERVER_OPTIONS = {
       certFile: file("cert-file", "the server certificate; enables TLS for clients"),
       keyFile: file("key-file", "the private key for --cert-file"),
       trustedCaFile: file("trusted-ca-file", "require client certificates signed by this CA"),
-      optional: unchecked(boolean),
-      policy: opaque("a TlsPolicy"),
+      optional: boolean,
+      policy: { values: "a TlsPolicy", check: checkTlsPolicy },
     }),
   ),
   /** Enables TLS between members (see RaftNodeOptions.tls). Disabled by default. */
@@ -326,8 +321,8 @@ export const SERVER_OPTIONS = {
       certFile: file("peer-cert-file", "this member's peer certificate; enables TLS between members"),
       keyFile: file("peer-key-file", "the private key for --peer-cert-file"),
       trustedCaFile: file("peer-trusted-ca-file", "the CA that signs the members' peer certificates"),
-      optional: unchecked(boolean),
-      policy: opaque("a TlsPolicy"),
+      optional: boolean,
+      policy: { values: "a TlsPolicy", check: checkTlsPolicy },
     }),
     { target: "node" },
   ),
@@ -338,7 +333,6 @@ export const SERVER_OPTIONS = {
   secret: option(opaque<string | readonly string[]>("a string of at least 32 characters, or a list of them"), { target: "node" }),
   /** Encrypts peer connections without authenticating the peers, like etcd's --peer-auto-tls. Prefer `secret`. Default false. */
   peerAutoTls: option(boolean, {
-    lenient: true,
     help: "encrypt peer connections without authenticating the peers; a secret does both",
   }),
   /** Settings for tokens and password hashes. */

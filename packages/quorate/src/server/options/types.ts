@@ -26,11 +26,6 @@ export interface Option<Value> extends OptionType<Value> {
   readonly default?: string | number | boolean;
   /** Set if the option is passed on to the Raft node. "discovery" marks those that need `discover`. */
   readonly target?: "node" | "discovery";
-  /**
-   * Set it on every new option. Earlier releases ignored its name, so a program may pass a value that means something else. An
-   * invalid value then causes a warning instead of an error.
-   */
-  readonly lenient?: true;
 }
 
 export function option<Value>(type: OptionType<Value>, row: Omit<Option<Value>, keyof OptionType<Value>> = {}): Option<Value> {
@@ -59,9 +54,9 @@ function checked<Value>(
   return { placeholder, values, accepts, check, parse };
 }
 
-/** Validates only the flag. */
-export function unchecked<Value>(type: OptionType<Value>): OptionType<Value> {
-  return { ...type, check: undefined };
+/** A program may compute the value, such as a third of the machine's memory, so only a flag must be a whole number. */
+export function amount(type: OptionType<number>): OptionType<number> {
+  return { ...type, check: checked("n", "a number", (value) => typeof value === "number" && !Number.isNaN(value)).check };
 }
 
 export const boolean: OptionType<boolean> = {
@@ -148,6 +143,10 @@ export const peerAddress: OptionType<string> = {
 export const url: OptionType<string> = {
   placeholder: "url",
   values: "a URL",
+  check(option, value) {
+    if (typeof value !== "string" || !/^(https?|unixs?):/i.test(value))
+      throw invalidValue(option, value, "write it as a URL, like http://10.0.0.1:2379");
+  },
   parse(option, given) {
     const parts = /^\s*https?:\/\//i.test(given) && URL.canParse(given) ? new URL(given) : null;
     if (parts === null || parts.port === "" || parts.pathname !== "/" || `${parts.search}${parts.hash}${parts.username}` !== "")
@@ -164,8 +163,9 @@ export function isObject(value: unknown): value is Readonly<Record<string, unkno
 export function checkFields(rows: NonNullable<OptionType<unknown>["fields"]>, given: object, prefix = ""): void {
   for (const [name, { check, target, fields }] of Object.entries(rows)) {
     const value: unknown = Reflect.get(given, name);
-    // The Raft node validates its own options, but the server reads the properties of an object before that.
-    if (value !== undefined && (target === undefined || fields !== undefined)) check?.(`${prefix}${name}`, value);
+    // The Raft node reads null as not set.
+    const isUnset = value === undefined || (value === null && target !== undefined && fields === undefined);
+    if (!isUnset) check?.(`${prefix}${name}`, value);
   }
 }
 

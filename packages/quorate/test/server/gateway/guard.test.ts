@@ -4,7 +4,6 @@ import { request } from "node:https";
 import { CertificateFolder } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type Interceptor, withCheck } from "../../../src/api/index.js";
-import { readOptions } from "../../../src/embedded/given-options.js";
 import { type CallContext, GrpcCode, GrpcError, type ServerOptions } from "../../../src/server/index.js";
 import { openSingle, type Single } from "../single.js";
 import { base64, post } from "./client.js";
@@ -152,12 +151,4 @@ test("with TLS, any host name is accepted, and a certificate does not identify a
       .end(JSON.stringify(PUT));
   });
   expect([status, seen.at(-1)?.caller.certificateName]).toEqual([200, null]);
-});
-
-test("an application's own gateway key is ignored", () => {
-  // Earlier releases ignored this key in an application's configuration.
-  expect(readOptions({ directory: "data", gateway: "https://payments.example.com" as never })).toEqual({
-    options: { directory: "data" },
-    warnings: [expect.stringContaining("gateway is ignored")],
-  });
 });

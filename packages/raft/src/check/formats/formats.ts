@@ -1,5 +1,6 @@
 /** The formats by name, and how to recognise them. */
 
+import { refuseUnknownOptions } from "../../core/option-names.js";
 import { HistoryError, type Operation } from "../history.js";
 import { type JepsenOptions, parseJepsenEdn, parseJepsenLog } from "./jepsen.js";
 import { parseJsonLines } from "./json-lines.js";
@@ -22,6 +23,7 @@ export interface HistoryFormatOptions extends JepsenOptions {
 
 /** Parses a history in any supported format. Throws a `HistoryError`, with a line number where possible. */
 export function parseHistory(text: string, options: HistoryFormatOptions = {}): Operation[] {
+  checkOptions(options);
   // A recorder that saw no operations writes an empty file.
   if (text.trim() === "") return [];
   if (options.format !== undefined) return parseAs(options.format, text, options);
@@ -40,6 +42,16 @@ export function parseHistory(text: string, options: HistoryFormatOptions = {}): 
   // A comment can also make EDN look like a log without events, which would always pass as linearizable.
   const isMisread = format === "jepsen-log" && operations.length === 0 && preamble?.precedes === "edn";
   return isMisread ? parseJepsenEdn(preamble.blankedOut, options) : operations;
+}
+
+function checkOptions(options: HistoryFormatOptions): void {
+  const choices = { format: ["jsonl", "edn", "jepsen-log"], keyed: [true, false], failedCas: ["not-done", "refused"] };
+  refuseUnknownOptions("parseHistory", options, [...Object.keys(choices), "onAllSkipped"]);
+  for (const [name, valid] of Object.entries<readonly unknown[]>(choices)) {
+    const value: unknown = Reflect.get(options, name);
+    if (value !== undefined && !valid.includes(value))
+      throw new RangeError(`${name} is ${JSON.stringify(value)}: it must be one of ${valid.join(", ")}`);
+  }
 }
 
 interface Preamble {

@@ -1,5 +1,6 @@
 /** Explains a verdict as a single HTML page without scripts, fonts or images from elsewhere. */
 
+import { refuseUnknownOptions } from "../../core/option-names.js";
 import type { CheckResult, Failure, GroupResult } from "../check.js";
 import type { Operation } from "../history.js";
 import type { LegalPrefix } from "../search.js";
@@ -21,6 +22,8 @@ const MAX_CELL_LENGTH = 300;
 
 /** Explains a result on an HTML page that needs no other file. */
 export function explainHtml<State>(result: CheckResult<State>, options: PageOptions = {}): string {
+  refuseUnknownOptions("explainHtml", options, ["title"]);
+  if (typeof (options.title ?? "") !== "string") throw new TypeError("title must be a string");
   const { title = "" } = options;
   const verdicts = { linearizable: "Linearizable", not: "Not linearizable", unknown: "Unknown" } as const;
   const classes = { linearizable: "good", not: "bad", unknown: "open" } as const;

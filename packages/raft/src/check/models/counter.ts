@@ -9,7 +9,7 @@
  */
 
 import { HistoryError, type Operation } from "../history.js";
-import { type Model, type ModelOptions, type Simplified, unknownFunction } from "./model.js";
+import { initialOf, type Model, type ModelOptions, type Simplified, unknownFunction } from "./model.js";
 
 /** The state of a counter. */
 export interface CounterState {
@@ -20,7 +20,7 @@ const FUNCTIONS = ["add", "increment", "read"];
 
 /** A counter with a custom initial value. */
 export function counterModel(options: ModelOptions = {}): Model<CounterState> {
-  const { initial = 0 } = options;
+  const initial = initialOf(options, 0);
   if (!isCount(initial))
     throw new HistoryError(`the initial value of a counter must be an integer, not ${JSON.stringify(initial)}`);
   return {

@@ -16,7 +16,7 @@
 import type { Operation } from "../history.js";
 import { canonicalText } from "../values.js";
 import { type SeenAppend, simplifyAppends } from "./appends.js";
-import { type Model, type ModelOptions, type Simplified, unknownFunction } from "./model.js";
+import { initialOf, type Model, type ModelOptions, type Simplified, unknownFunction } from "./model.js";
 import { type Footprint, simplifyByObservation, UNSEEN } from "./observation.js";
 import {
   afterRead,
@@ -38,7 +38,7 @@ const FUNCTIONS = ["get", "put", "delete", "append", "cas"];
 
 /** A key-value store with a custom initial value for its keys. */
 export function keyValueModel(options: ModelOptions = {}): Model<KeyValueState> {
-  const initial = options.initial ?? null;
+  const initial = initialOf(options);
   return {
     name: "key-value",
     init: () => ({ value: initial }),

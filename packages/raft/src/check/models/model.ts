@@ -3,6 +3,7 @@
  * whether such an object could have produced the responses in a concurrent history.
  */
 
+import { refuseUnknownOptions } from "../../core/option-names.js";
 import type { Key, Operation } from "../history.js";
 
 /** The sequential specification against which a history is checked. */
@@ -54,6 +55,11 @@ export interface Model<State> {
 export interface ModelOptions {
   /** The value before the first write. Default: the model's own. */
   readonly initial?: unknown;
+}
+
+export function initialOf(options: ModelOptions, byDefault: unknown = null): unknown {
+  refuseUnknownOptions("a model", options, ["initial"]);
+  return options.initial === undefined ? byDefault : options.initial;
 }
 
 export function unknownFunction(f: string, model: string, known: readonly string[]): string {

@@ -12,7 +12,7 @@
 
 import type { Operation } from "../history.js";
 import { canonicalText, sameContent } from "../values.js";
-import { type Model, type ModelOptions, unknownFunction } from "./model.js";
+import { initialOf, type Model, type ModelOptions, unknownFunction } from "./model.js";
 import { type Footprint, simplifyByObservation, UNSEEN } from "./observation.js";
 import { closeUnknown, sameRequest } from "./one-value.js";
 
@@ -30,7 +30,8 @@ const FUNCTIONS = ["txn", "read", "write"];
 type Beginning = (name: string) => unknown;
 
 /** Registers with custom initial values. */
-export function multiRegisterModel({ initial = null }: ModelOptions = {}): Model<MultiRegisterState> {
+export function multiRegisterModel(options: ModelOptions = {}): Model<MultiRegisterState> {
+  const initial = initialOf(options);
   const begun = beginningOf(initial);
   const initialTexts = new Set([null, ...(isByName(initial) ? Object.values(initial) : [initial])].map(canonicalText));
   return {

@@ -11,7 +11,7 @@
 
 import type { Operation } from "../history.js";
 import { canonicalText } from "../values.js";
-import { type Model, type ModelOptions, unknownFunction } from "./model.js";
+import { initialOf, type Model, type ModelOptions, unknownFunction } from "./model.js";
 import { type Footprint, simplifyByObservation } from "./observation.js";
 import {
   afterRead,
@@ -31,12 +31,12 @@ export type RegisterState = OneValue;
 
 /** A register with a custom initial value. */
 export function registerModel(options: ModelOptions = {}): Model<RegisterState> {
-  return buildModel("register", ["read", "write"], options.initial ?? null);
+  return buildModel("register", ["read", "write"], initialOf(options));
 }
 
 /** A compare-and-swap register with a custom initial value. */
 export function casRegisterModel(options: ModelOptions = {}): Model<RegisterState> {
-  return buildModel("cas-register", ["read", "write", "cas"], options.initial ?? null);
+  return buildModel("cas-register", ["read", "write", "cas"], initialOf(options));
 }
 
 /** Reads and writes. The initial value is null. */

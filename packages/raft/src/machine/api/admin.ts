@@ -2,7 +2,9 @@
 import { randomUUID } from "node:crypto";
 import { bound } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
-import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import { invalid, shown } from "../../runtime/api/given-options.js";
+import { readMachineOptions } from "../../runtime/api/machine-options.js";
+import { readOption, wholeFrom } from "../../runtime/api/option-rules.js";
 import { isTerminable } from "../../runtime/api/time-limit.js";
 import type { MachineCodec } from "../values/codec.js";
 import { decodeResult } from "../values/messages.js";
@@ -10,7 +12,6 @@ import type { Applied } from "../versioned/applied.js";
 import type { Item } from "../versioned/backlog.js";
 import { encodeRepair } from "../versioned/definition.js";
 import type { BacklogName } from "../versioned/entries.js";
-import { readMachineOptions } from "../versioned/options.js";
 import { pendingEvent, pendingTimer } from "../versioned/pending.js";
 import type { MachineAdmin, MachineAdminOptions, PageOptions, RepairContext } from "../versioned/types.js";
 import type { WatchedNode } from "./watch.js";
@@ -18,13 +19,12 @@ import type { WatchedNode } from "./watch.js";
 /** Decoding this much takes some tens of milliseconds. */
 const MAX_PAGE_BYTES = 4 * 1024 * 1024;
 
-export function createAdmin(node: WatchedNode, codec: MachineCodec, options: MachineAdminOptions = {}): MachineAdmin<unknown> {
+export function createAdmin(node: WatchedNode, codec: MachineCodec, options: MachineAdminOptions): MachineAdmin<unknown> {
   const read = <Result>(query: (applied: Applied) => Result): Promise<Result> =>
     node.read((machine) => query(machine as unknown as Applied), options);
 
   async function list(backlog: BacklogName, page: PageOptions = {}): Promise<Item[]> {
-    checkOptionNames(backlog, page, ["after", "limit"], "an object");
-    const { after = 0, limit = 100 } = readMachineOptions("page", page);
+    const { after = 0, limit = 100 } = readMachineOptions("a page", page);
     return await read((applied) => pageOf(applied[backlog].items.values(), after, limit));
   }
 
@@ -53,17 +53,18 @@ export function createAdmin(node: WatchedNode, codec: MachineCodec, options: Mac
     }
   }
 
+  async function discard(method: "cancelTimer" | "dropEvent", given: number): Promise<boolean> {
+    const id = readOption("the ID", wholeFrom(0), given);
+    return await repair(function () {
+      return this[method](id);
+    });
+  }
+
   return {
     timers: async (page) => (await list("timers", page)).map((item) => pendingTimer(codec, item)),
     events: async (page) => (await list("events", page)).map((item) => pendingEvent(codec, item)),
-    cancelTimer: (id) =>
-      repair(function () {
-        return this.cancelTimer(id);
-      }),
-    dropEvent: (id) =>
-      repair(function () {
-        return this.dropEvent(id);
-      }),
+    cancelTimer: (id) => discard("cancelTimer", id),
+    dropEvent: (id) => discard("dropEvent", id),
     repair,
   };
 }

@@ -1,8 +1,12 @@
 /** Builds a typed state machine from an initial state and a set of functions. */
-import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import { conflictingOptions, invalid, shown } from "../../runtime/api/given-options.js";
+import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { NAMED_CALLS } from "../../runtime/api/named-calls.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
+import { optionsOf } from "../../runtime/api/node-call-options.js";
+import { readOption, withMethods } from "../../runtime/api/option-rules.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
+import { rejecting } from "../../runtime/facade/promised.js";
 import { routedQueryOf } from "../../runtime/facade/route.js";
 import { type Handler, Machine } from "../classic/machine.js";
 import { hiddenKeyWarning } from "../drafts/hidden-keys.js";
@@ -14,7 +18,7 @@ import { roundTrip } from "../values/round-trip.js";
 import { InvalidValue, kindOf } from "../values/values.js";
 import { VersionedDefinition } from "../versioned/definition.js";
 import { VersionedMachine } from "../versioned/machine.js";
-import { checkTimeLimit, checkVersioning } from "../versioned/options.js";
+import { checkVersioning } from "../versioned/options.js";
 import type { MachineCommands } from "../versioned/types.js";
 import { createAdmin } from "./admin.js";
 import type { MachineDefinition, MachineOptions, PreparedCommand } from "./definition.js";
@@ -26,6 +30,7 @@ import { ofState, readMachine, watch } from "./watch.js";
 const NEEDED = "{ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
 /** `read` is a method of the client, and `then` would make `await` treat the client as a promise. */
 const RESERVED = ["read", "then"];
+const NODE = withMethods("a node, such as the result of `await openRaftNode(…)` or of `host.group(name)`", "read");
 
 /**
  * Defines a replicated state machine with typed commands. Encoding and snapshots are automatic. Commands are synchronous, and modify
@@ -52,11 +57,13 @@ export function defineMachine<
   Version extends number | undefined = number | undefined,
   Queries = Record<never, never>,
 >(options: MachineOptions<State, Commands, Events, Version, Queries>): MachineDefinition<State, Commands, Events, Queries> {
-  checkOptionNames("defineMachine", options, ["initial", "commands", "codec"], NEEDED);
+  if (options === undefined) throw invalid(`defineMachine was given no options: it needs at least ${NEEDED}`);
+  options = readMachineOptions("defineMachine", options);
   const codec = checkCodec(options.codec ?? defaultCodec);
   const functions = checkCommands(options.commands);
   const initial = encodeInitial(codec, "initial", options.initial);
-  const givenLimit = { ...checkTimeLimit(options), hasCustomCodec: codec !== defaultCodec };
+  const { timeLimitMs: ms, allowTermination } = options;
+  const givenLimit = { ms, ...(allowTermination !== undefined && { allowTermination }), hasCustomCodec: codec !== defaultCodec };
   const versioned = checkVersioning(options, givenLimit);
   const { timeLimit, strictness } = versioned ?? { timeLimit: givenLimit, strictness: { warn: hiddenKeyWarning() } };
   const isHeld = versioned !== null && versioned.initialVersion < versioned.version;
@@ -86,30 +93,34 @@ export function defineMachine<
     return { f: name, input: args, command, answer };
   };
   type Definition = MachineDefinition<State, Commands, Events, Queries>;
-  const client = (...[node, { session, ...callOptions } = {}]: Parameters<Definition["client"]>): object => {
-    refuseRoute(node, "client", "use at, and queries instead of read");
+  const client = (...[node, clientOptions]: Parameters<Definition["client"]>): object => {
+    checkNode(node, "client", "use at, and queries instead of read");
+    const { session, ...callOptions } = optionsOf("client", clientOptions);
+    if (session !== undefined && callOptions.onlyInTerm !== undefined)
+      throw conflictingOptions("session", "onlyInTerm", "remove one of them");
     const methods = [...commands.keys()].map((name): [string, unknown] => [
       name,
       async (...args: unknown[]) =>
         decodeResult(codec, (await (session ?? node).propose(encode(name, args), callOptions)).result),
     ]);
     const { caller: _caller, onlyInTerm: _term, ...readOptions } = callOptions;
-    const read = (query: (state: State) => unknown, own?: ReadOptions): Promise<unknown> =>
-      readMachine(node, ofState(query), { ...readOptions, ...own, timeLimit: limitOf(query, timeLimit) });
+    const read = rejecting((query: (state: State) => unknown, own?: ReadOptions) =>
+      readMachine(node, ofState(query), { ...readOptions, ...optionsOf("read", own), timeLimit: limitOf(query, timeLimit) }),
+    );
     return { ...Object.fromEntries(methods), read };
   };
   const handle: Definition["handle"] = (node, handlers, handleOptions) => {
     if (definition === null) throw invalid("handle needs a versioned machine: add version to defineMachine");
-    refuseRoute(node, "handle", "call it in host.onReplica");
+    checkNode(node, "handle", "call it in host.onReplica");
     return new EventDelivery(node, codec, handlers, handleOptions);
   };
   const admin = (...[node, adminOptions]: Parameters<Definition["admin"]>): object => {
     if (definition === null) throw invalid("admin needs a versioned machine: add version to defineMachine");
-    refuseRoute(node, "admin", "pass host.group(name) on one of the group's hosts");
-    return createAdmin(node, codec, adminOptions);
+    checkNode(node, "admin", "pass host.group(name) on one of the group's hosts");
+    return createAdmin(node, codec, optionsOf("admin", adminOptions));
   };
   const watchState: Definition["watch"] = (node, query, watchOptions) => {
-    refuseRoute(node, "watch", "use watchQuery");
+    checkNode(node, "watch", "use watchQuery");
     return watch(node, query, watchOptions, { timeLimit: limitOf(query, timeLimit) });
   };
   const create = (): Machine<State> => {
@@ -121,8 +132,9 @@ export function defineMachine<
   return Object.assign(create, { client, prepare, operation, watch: watchState, handle, admin, ...named }) as Definition;
 }
 
-function refuseRoute(node: unknown, method: string, remedy: string): void {
+function checkNode(node: unknown, method: string, remedy: string): void {
   if (routedQueryOf(node) !== undefined) throw invalid(`${method} needs the node of a replica, but was given a route: ${remedy}`);
+  readOption("the node", NODE, node);
 }
 
 function encodeInitial(codec: MachineCodec, option: string, state: unknown): Uint8Array {
@@ -164,23 +176,21 @@ function checkCommands(given: unknown): readonly (readonly [string, Handler])[] 
   return entries as [string, Handler][];
 }
 
-/** Released versions ignored this key, so a program may pass anything under it, and mistakes cannot be errors. */
 function checkQueries(given: unknown, commands: ReadonlyMap<string, Handler>): ReadonlyMap<string, Handler> {
-  const ignore = (what: string, remedy: string): [] => {
-    process.emitWarning(`defineMachine ignores ${what}: ${remedy}`, "QuorateWarning");
-    return [];
-  };
   if (given === undefined || given === null) return new Map();
-  if (kindOf(given) !== "object") return new Map(ignore(`queries (${shown(given)})`, "it must be a plain object of functions"));
-  const valid = Object.entries(given).flatMap(([name, query]: [string, unknown]): [string, Handler][] => {
-    const what = `the query ${shown(name)}`;
-    if (typeof query !== "function" || Symbol.toStringTag in query) return ignore(what, "it must be a synchronous function");
-    if (commands.has(name) || name === "then") return ignore(what, "its name is reserved, or is that of a command: rename it");
-    if (!isValidName(name)) return ignore(what, `its name must be at most ${MAX_NAME_BYTES} bytes of valid Unicode`);
+  if (kindOf(given) !== "object") throw invalid(`queries is ${shown(given)}: it must be a plain object of functions`);
+  const queries = new Map<string, Handler>();
+  for (const [name, query] of Object.entries(given) as [string, unknown][]) {
+    if (typeof query !== "function" || Symbol.toStringTag in query)
+      throw invalid(`queries.${name} is ${shown(query)}: it must be a synchronous function`);
+    if (commands.has(name) || name === "then")
+      throw invalid(`queries.${name} has a reserved name, or that of a command: rename it`);
+    if (!isValidName(name))
+      throw invalid(`the query name ${shown(name)} must be at most ${MAX_NAME_BYTES} bytes of valid Unicode`);
     // Bound, so that a query can call another through `this`.
-    return [[name, (query as Handler).bind(given)]];
-  });
-  return new Map(valid);
+    queries.set(name, (query as Handler).bind(given));
+  }
+  return queries;
 }
 
 function isValidName(name: string): boolean {

@@ -56,7 +56,7 @@ export interface MachineOptions<
    * });
    * ```
    */
-  readonly queries?: Queries & (MachineCommands<State> | NonNullable<unknown> | null | undefined);
+  readonly queries?: Queries & (MachineCommands<State> | object);
   /**
    * Encodes arguments, results and snapshots. The default supports the values of JSON, and also undefined, NaN, Infinity, -0,
    * bigint, Date, Map, Set, Uint8Array and Buffer.
@@ -89,20 +89,8 @@ export type MachineClient<State, Commands> = {
   readonly read: <Result>(query: (state: State) => Result, options?: ReadOptions) => Promise<Result>;
 };
 
-/** The names of a definition's queries. A query that is not a synchronous function, or has the name of a command, is ignored. */
-export type QueryName<Commands, Queries> = 0 extends 1 & Queries
-  ? never
-  : {
-      [Name in keyof Queries & string]: Name extends keyof Commands | "then" ? never : NameOfQuery<Name, Queries[Name]>;
-    }[keyof Queries & string];
-
-type NameOfQuery<Name, Query> = Query extends (...args: never[]) => infer Result
-  ? 0 extends 1 & Result
-    ? Name
-    : [Extract<Result, PromiseLike<unknown>>] extends [never]
-      ? Name
-      : never
-  : never;
+/** The names of a definition's queries. */
+export type QueryName<Commands, Queries> = 0 extends 1 & Queries ? never : Exclude<keyof Queries & string, keyof Commands>;
 
 /** The result of `at`: a method for each command, and for each query. */
 export type MachineCalls<Commands, Queries> = {

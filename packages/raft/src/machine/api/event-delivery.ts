@@ -7,11 +7,12 @@
  */
 import "../../runtime/api/dispose-symbols.js";
 import { setMaxListeners } from "node:events";
+import { isRecord } from "../../core/option-names.js";
 import { detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
-import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
-import { DAY_MS, MAX_RETRY_DELAY_MS } from "../../runtime/api/machine-options.js";
-import { URGENT_CALLER } from "../../runtime/api/node-call-options.js";
+import { invalid, shown } from "../../runtime/api/given-options.js";
+import { MAX_RETRY_DELAY_MS, readMachineOptions } from "../../runtime/api/machine-options.js";
+import { DAY_MS, URGENT_CALLER } from "../../runtime/api/node-call-options.js";
 import { logWarning } from "../../runtime/facade/node-api.js";
 import type { MachineCodec } from "../values/codec.js";
 import { describeThrown } from "../values/errors.js";
@@ -19,7 +20,6 @@ import type { Applied } from "../versioned/applied.js";
 import type { Backlog, Item } from "../versioned/backlog.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
 import { describeFailure } from "../versioned/location.js";
-import { readMachineOptions } from "../versioned/options.js";
 import { keyOf, nameOf, pendingEvent } from "../versioned/pending.js";
 import type { EventContext, EventHandling, HandleOptions } from "../versioned/types.js";
 import { WarningLimit } from "../versioned/warning-limit.js";
@@ -329,9 +329,8 @@ function newTerm(number: number, handlerCount: number): Term {
   return { number, ended, queue: new EventQueue(handlerCount), retries: new Set(), unqueued: [], nextId: 1, handled: [] };
 }
 
-function checkHandlers(handlers: unknown): ReadonlyMap<string, EventHandler> {
-  if (typeof handlers !== "object" || handlers === null)
-    throw invalid(`the handlers are ${shown(handlers)}: pass an object with a function for each event`);
+export function checkHandlers(handlers: unknown): ReadonlyMap<string, EventHandler> {
+  if (!isRecord(handlers)) throw invalid(`the handlers are ${shown(handlers)}: pass an object with a function for each event`);
   const entries: [string, unknown][] = Object.entries(handlers);
   for (const [name, handler] of entries)
     if (typeof handler !== "function") throw invalid(`the handler of ${shown(name)} is ${shown(handler)}: it must be a function`);
@@ -339,7 +338,6 @@ function checkHandlers(handlers: unknown): ReadonlyMap<string, EventHandler> {
 }
 
 function checkOptions(options: HandleOptions, defaultOnError: OnError): Required<HandleOptions> {
-  checkOptionNames("handle", options, ["concurrency", "timeoutMs", "retryDelayMs", "onError"], "an object");
   const read = readMachineOptions("handle", options);
   const { concurrency = 16, timeoutMs = 60_000, retryDelayMs = 1000, onError = defaultOnError } = read;
   return { concurrency, timeoutMs, retryDelayMs, onError };

@@ -4,7 +4,8 @@ import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { MAX_QUERY_BYTES, missingCode, type NamedCalls, namedCallsOf } from "../../runtime/api/named-calls.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
-import { checkRouteOptions, type RoutedQuery, type RouteOptions, routedQueryOf } from "../../runtime/facade/route.js";
+import { optionsOf } from "../../runtime/api/node-call-options.js";
+import { type RoutedQuery, type RouteOptions, routedQueryOf, routeOptionsOf } from "../../runtime/facade/route.js";
 import type { Previous } from "../../runtime/host/routing/call.js";
 import type { MachineCodec } from "../values/codec.js";
 import { decodeResult } from "../values/messages.js";
@@ -18,9 +19,9 @@ export const NODE: unique symbol = Symbol.for("quorate.node");
 type Encode = (name: string, args: unknown[]) => Uint8Array;
 
 export function callsByName({ commands, queries }: Functions, calls: NamedCalls, codec: MachineCodec, encode: Encode) {
-  function at(given: unknown, options: RouteOptions = {}): object {
+  function at(given: unknown, atOptions?: RouteOptions): object {
     const target = targetOf("at", given);
-    checkRouteOptions(options);
+    const options = routeOptionsOf("at", atOptions);
     const { caller: _caller, ...readOptions } = options;
     const methods: Record<string, unknown> = {};
     const define = (name: string, method: (...args: unknown[]) => Promise<unknown>): void => {
@@ -35,12 +36,12 @@ export function callsByName({ commands, queries }: Functions, calls: NamedCalls,
     return methods;
   }
 
-  function watchQuery(given: unknown, name: string, { args = [], ...options }: WatchQueryOptions & { args?: unknown } = {}) {
+  function watchQuery(given: unknown, name: string, watchOptions?: WatchQueryOptions & { readonly args?: unknown }) {
     try {
+      const { args = [], ...options } = optionsOf("watchQuery", watchOptions);
       if (!queries.has(name))
         throw invalid(`there is no query ${shown(name)}: the queries are ${[...queries.keys()].join(", ") || "none"}`);
-      if (!Array.isArray(args)) throw invalid(`args is ${shown(args)}: it must be an array of the query's arguments`);
-      const [target, message] = [targetOf("watchQuery", given), encode(name, args)];
+      const [target, message] = [targetOf("watchQuery", given), encode(name, args as unknown[])];
       return stoppable(options, (own) => decoded(codec, watchTarget(target, calls, message, own)));
     } catch (error) {
       return failing(error);

@@ -4,9 +4,8 @@ import { bound, detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { interruptible } from "../../runtime/api/interruptible.js";
-import { DAY_MS } from "../../runtime/api/machine-options.js";
 import type { RaftNode, ReadOptions } from "../../runtime/api/node.js";
-import { type Standing, standingOf, WHILE_STANDING } from "../../runtime/api/node-call-options.js";
+import { DAY_MS, optionsOf, type Standing, standingOf, WHILE_STANDING } from "../../runtime/api/node-call-options.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import type { DefinedMachine, Machine } from "../classic/machine.js";
 import { copyDateOrBytes } from "../values/leaves.js";
@@ -24,6 +23,7 @@ const OVERLOAD_RETRY_MS = 100;
 export type MachineQuery<Result> = (machine: object, stopwatch?: Stopwatch) => Result;
 
 export function ofState<Result>(query: (state: never) => Result): MachineQuery<Result> {
+  if (typeof query !== "function") throw invalid(`the query is ${shown(query)}: pass a function, such as (state) => state.count`);
   return (machine, stopwatch) => (machine as Machine<never>).read(query, stopwatch);
 }
 
@@ -163,8 +163,12 @@ export function watch<Result>(
   options?: WatchQueryOptions,
   readOptions?: ReadOptions,
 ): AsyncGenerator<Result, void> {
-  if (typeof query === "function") return stoppable(options, (own) => watchMachine(node, ofState(query), own, readOptions));
-  return failing(invalid(`the query is ${shown(query)}: pass a function, such as (state) => state.count`));
+  try {
+    const ofMachine = ofState(query);
+    return stoppable(optionsOf("watch", options), (own) => watchMachine(node, ofMachine, own, readOptions));
+  } catch (error) {
+    return failing(error);
+  }
 }
 
 /** A watch reports every error when it is iterated, so that a program handles them all in one place. */

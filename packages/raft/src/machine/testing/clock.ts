@@ -8,7 +8,8 @@
  *   returns the real time.
  * - All other code sees the stand-in, which differs from a previously saved reference to `Date`.
  */
-import { invalid, shown } from "../../runtime/api/given-options.js";
+import { TIME } from "../../platform/process/time-option.js";
+import { readOption } from "../../runtime/api/option-rules.js";
 import { NO_LIMIT, type Stopwatch } from "../../runtime/api/time-limit.js";
 import { isLibrary, siteOfCaller } from "../values/caller.js";
 
@@ -19,9 +20,7 @@ export const TEST_STOPWATCH: Stopwatch = { ...NO_LIMIT, time: withStandIn };
 
 /** Reads the option `now`. */
 export function checkStartTime(given: Date | string | number): number {
-  const now = new Date(given).getTime();
-  if (now >= 0) return now;
-  throw invalid(`now is ${shown(given)}: it must be a Date, an ISO 8601 string or milliseconds, from 1970 onward`);
+  return new Date(readOption("now", TIME, given)).getTime();
 }
 
 /**

@@ -4,16 +4,18 @@ import { detached } from "../../platform/process/async-context.js";
 import { executorOf, type MachineLeader } from "../../runtime/api/executor.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
+import { BOOLEAN, readOptions } from "../../runtime/api/option-rules.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
 import { isTerminable, type Stopwatch } from "../../runtime/api/time-limit.js";
 import type { MachineClient, MachineDefinition } from "../api/definition.js";
+import { checkHandlers } from "../api/event-delivery.js";
 import { NODE } from "../api/named-queries.js";
 import type { WatchedNode } from "../api/watch.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
 import type { VersionedMachine } from "../versioned/machine.js";
 import { checkInteger } from "../versioned/options.js";
 import { pendingEvent, pendingTimer } from "../versioned/pending.js";
-import type { EventContext, EventHandlers, MachineAdmin, PendingEvent, PendingTimer } from "../versioned/types.js";
+import type { EventHandlers, MachineAdmin, PendingEvent, PendingTimer } from "../versioned/types.js";
 import { atTime, checkStartTime, MAX_TIME, TEST_STOPWATCH } from "./clock.js";
 import type { DeployOptions, TestMachine, TestMachineOptions } from "./types.js";
 
@@ -36,7 +38,7 @@ export function createTestMachine<State, Commands, Events>(
   definition: MachineDefinition<State, Commands, Events>,
   options: TestMachineOptions = {},
 ): TestMachine<State, Commands, Events> {
-  checkOptionNames("createTestMachine", options, ["now", "maxEntryBytes"], "{ now }");
+  checkOptionNames("createTestMachine", options, ["now", "maxEntryBytes"]);
   const now = checkStartTime(options.now ?? Date.now());
   const [usualBytes, , maxBytes] = NUMERIC_OPTIONS.maxEntryBytes;
   const maxEntryBytes = checkInteger("maxEntryBytes", options.maxEntryBytes ?? usualBytes, 1024, maxBytes);
@@ -136,7 +138,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
   }
 
   async handle(handlers: EventHandlers<Events>): Promise<void> {
-    const byName = new Map(Object.entries<(payload: never, context: EventContext) => unknown>(handlers));
+    const byName = checkHandlers(handlers);
     for (const { id, key, name, payload } of this.events()) {
       // An earlier handler may have dropped the event.
       if (!this.#machine.events.items.has(id)) continue;
@@ -154,8 +156,8 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     definition: MachineDefinition<NextState, NextCommands, NextEvents>,
     options: DeployOptions = {},
   ): TestMachine<NextState, NextCommands, NextEvents> {
-    checkOptionNames("deploy", options, ["migrate"], "{ migrate: false }");
-    const start = { now: this.#now, maxEntryBytes: this.#maxEntryBytes, migrate: options.migrate ?? true };
+    const { migrate = true } = readOptions("deploy", { migrate: BOOLEAN }, options);
+    const start = { now: this.#now, maxEntryBytes: this.#maxEntryBytes, migrate };
     return detached(() => new MemoryMachine(definition, { ...start, snapshot: [...this.#machine.snapshot()] }));
   }
 

@@ -1,7 +1,7 @@
 /** Validates the options of a versioned definition. */
-import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
-import { MACHINE_OPTIONS } from "../../runtime/api/machine-options.js";
-import { readOption, readOptions, wholeFrom } from "../../runtime/api/option-rules.js";
+import { invalid, invalidOption, shown } from "../../runtime/api/given-options.js";
+import { readMachineOptions } from "../../runtime/api/machine-options.js";
+import { readOption, wholeFrom } from "../../runtime/api/option-rules.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
 import { hiddenKeyWarning } from "../drafts/hidden-keys.js";
 import type { Strictness } from "../drafts/scope.js";
@@ -24,65 +24,43 @@ export interface Versioning {
   readonly migrationLimit: TimeLimit;
 }
 
-const NAMES = ["version", "migrations", "holdAtVersion", "events", "limits", "timeLimitMs"];
-const VERSIONING_NAME = /^(versions?|verison|migrations|holdAtVersion|heldInitial|events)$/i;
-/** Each version takes a log entry, so this also rules out timestamps and similar numbers. */
-const MAX_VERSION = 10_000;
+const NEED_VERSION = ["strict", "migrations", "holdAtVersion", "heldInitial", "events", "limits"] as const;
 
 /** Returns null for a definition without `version`. */
 export function checkVersioning(
-  options: VersioningOptions<never, unknown> & { readonly version?: unknown },
+  options: VersioningOptions<never, unknown> & { readonly version?: number | undefined },
   timeLimit: TimeLimit,
 ): Versioning | null {
-  const { version, migrations = {}, limits = {} } = options;
-  if (typeof version !== "number" || !wholeFrom(1, MAX_VERSION).accepts(version)) {
-    // Released versions ignored unknown options, such as the `version` of a spread package.json, so these cannot be errors.
-    for (const [name, value] of Object.entries(options))
-      if (name === "strict" ? Boolean(value) : value !== undefined && VERSIONING_NAME.test(name))
-        process.emitWarning(
-          `defineMachine ignores ${name} (${shown(value)}), so the machine is not versioned: set version to a whole number from 1 to ${MAX_VERSION}`,
-          "QuorateWarning",
-        );
-    return null;
+  const { version, strict: isStrict = false } = options;
+  if (version === undefined) {
+    const option = NEED_VERSION.find((name) => (options[name] ?? false) !== false);
+    if (option === undefined) return null;
+    throw invalidOption(
+      option,
+      undefined,
+      "has no effect without version: remove it, or set version, which converts the stored state",
+    );
   }
-  checkOptionNames("defineMachine", options, NAMES, "{ version }");
-  checkOptionNames("limits", limits, ["timers", "events"], "{ timers } or { events }");
-  const { timers = 1_000_000, events = 100_000 } = readMachineOptions("limits", limits);
-  const isStrict = readMachineOptions("defineMachine", { strict: options.strict }).strict === true;
+  const { timers = 1_000_000, events = 100_000 } = readMachineOptions("limits", options.limits);
   const allowed = checkInteger("holdAtVersion", options.holdAtVersion ?? version, 0, version);
   // An unversioned log is replayed from `initial`, so it must not start from a state that a later deploy removes.
   const holdsVersion = allowed > 0 && allowed < version;
   if (options.heldInitial !== undefined && !holdsVersion)
-    process.emitWarning(
-      `defineMachine ignores heldInitial, because holdAtVersion (${options.holdAtVersion}) must be at least 1 and less than version (${version}): set it to the version of heldInitial, or remove heldInitial`,
-      "QuorateWarning",
+    throw invalidOption(
+      "heldInitial",
+      undefined,
+      `has no effect, because holdAtVersion (${options.holdAtVersion}) must be at least 1 and less than version (${version}): set it to the version of heldInitial, or remove heldInitial`,
     );
   return {
     version,
     allowed,
-    initialVersion: options.heldInitial !== undefined && holdsVersion ? allowed : version,
-    migrations: checkMigrations(migrations, version),
+    initialVersion: options.heldInitial !== undefined ? allowed : version,
+    migrations: checkMigrations(options.migrations ?? {}, version),
     limits: { timers, events },
     strictness: isStrict ? "strict" : { warn: hiddenKeyWarning() },
     timeLimit: { allowTermination: !isStrict, ...timeLimit },
     migrationLimit: timeLimit,
   };
-}
-
-export function checkTimeLimit(options: {
-  readonly timeLimitMs?: number | undefined;
-  readonly allowTermination?: unknown;
-}): TimeLimit {
-  const { timeLimitMs, allowTermination } = readMachineOptions("defineMachine", {
-    timeLimitMs: options.timeLimitMs,
-    allowTermination: options.allowTermination,
-  });
-  return { ms: timeLimitMs, ...(typeof allowTermination === "boolean" && { allowTermination }) };
-}
-
-export function readMachineOptions<Options extends object>(call: keyof typeof MACHINE_OPTIONS, given: Options): Options {
-  const warn = (message: string): void => process.emitWarning(`${call}: ${message}`, "QuorateWarning");
-  return readOptions(MACHINE_OPTIONS[call], given, warn, call === "limits" ? "limits." : "");
 }
 
 function checkMigrations(given: unknown, version: number): ReadonlyMap<number, Migration> {

@@ -11,7 +11,6 @@ import { invalid, shown } from "../../runtime/api/given-options.js";
 import type { RaftNodeOptions } from "../../runtime/index.js";
 import type { Disk } from "../../runtime/ports.js";
 import type { WriteLog } from "../log/event-log.js";
-import { warnThrough } from "../log/logger.js";
 import { serveConnection } from "./connection.js";
 import { CONTROL_SOCKET, type ControlRequest, type Description } from "./protocol.js";
 import { type ControlCall, callNode } from "./service.js";
@@ -24,7 +23,7 @@ export const MAX_CONTROL_CONNECTIONS = 16;
 const SHORTAGES: ReadonlySet<string | undefined> = new Set(["EMFILE", "ENFILE", "ENOSPC", "EDQUOT"]);
 const RETRY_MS = 1000;
 
-type Options = Pick<RaftNodeOptions, "localSocket" | "logger" | "tls">;
+type Options = Pick<RaftNodeOptions, "localSocket" | "tls">;
 
 export class ControlSocket {
   readonly #connections = new Set<Socket>();
@@ -50,11 +49,8 @@ export class ControlSocket {
   }
 
   /** Resolves after the first attempt to listen, even if it fails. `targetOf` throws a RaftError if there is no such node. */
-  async open({ localSocket, logger, tls }: Options, write: WriteLog | null, targetOf: (group?: string) => Target): Promise<void> {
+  async open({ localSocket, tls }: Options, write: WriteLog | null, targetOf: (group?: string) => Target): Promise<void> {
     if (localSocket === false) return;
-    // Earlier releases ignored this key, so a program may pass something else under it.
-    if ((localSocket ?? true) !== true)
-      warnThrough(logger, `localSocket is ${shown(localSocket)}, and is ignored: pass true or false`);
     const peerTls = tls && { optional: tls.optional === true };
     const accept = (socket: Socket): void => {
       if (this.#locked === null || this.#connections.size >= MAX_CONTROL_CONNECTIONS) return void socket.destroy();
@@ -109,7 +105,11 @@ async function execute(
   if (method === "retire" || method === "cancelRetirement") {
     if (target.host === undefined) throw invalid("only a host with many groups can be retired: use quorate member remove");
     const onProgress = (item: unknown): void => call.offer({ item });
-    return target.host[method](String(args?.[0]), { ...request.options, signal: call.signal, onProgress });
+    return target.host[method](String(args?.[0]), {
+      ...request.options,
+      signal: call.signal,
+      ...(method === "retire" && { onProgress }),
+    });
   }
   return callNode(target.node, request, call, () =>
     invalid(`the application's version of @quorate/raft does not support ${shown(method)}: upgrade it`),

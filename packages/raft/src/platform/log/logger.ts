@@ -6,16 +6,9 @@ import type { Group, NodeEvent, NodeLogger, StateMachine } from "../../runtime/i
 import { detached } from "../process/async-context.js";
 import { EventLog, type WriteLog } from "./event-log.js";
 
-const REQUIRED_METHODS = ["info", "warn", "error"] as const;
-
 /** Reads the option `logger`. Returns null if there is none. */
 export function writerOf(logger: NodeLogger | undefined): WriteLog | null {
   if (logger === undefined || logger === null) return null;
-  // Earlier releases ignored this key, so a program may pass something else under it.
-  if (REQUIRED_METHODS.some((level) => typeof logger[level] !== "function")) {
-    warn(`logger is ${shown(logger)}, and is ignored: pass an object with the methods ${REQUIRED_METHODS.join(", ")}`);
-    return null;
-  }
   const argumentsOf = conventionOf(logger);
   let hasFailed = false;
   const failed = (error: unknown): void => {

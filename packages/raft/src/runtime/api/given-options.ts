@@ -1,4 +1,5 @@
 /** Helpers for validating raw options. JavaScript callers have no type checker, so any value can arrive here. */
+import { findUnknownOption, isRecord } from "../../core/option-names.js";
 import { RaftError } from "./errors.js";
 import { type ErrorReason, type ErrorSubject, StructuredError, type Wording, worded } from "./structured-error.js";
 
@@ -66,56 +67,12 @@ export function classOf(value: object): string | null {
   return typeof made === "function" && made !== Object && made.name !== "" ? made.name : null;
 }
 
-/**
- * Throws if `given` is not an object, or has a key that looks like a misspelling of an option that was not set. A misspelled
- * option would silently keep its default. Other unknown keys are allowed, because programs often spread a whole configuration
- * object into the options.
- */
-export function checkOptionNames(call: string, given: unknown, known: readonly string[], needed: string): void {
-  if (typeof given !== "object" || given === null || Array.isArray(given))
-    throw invalid(`${call} was given ${given === undefined ? "no options" : shown(given)}: it needs at least ${needed}`);
-  const values = new Map(Object.entries(given).filter(([, value]) => (value ?? null) !== null));
-  const missing = known.filter((name) => !values.has(name));
-  for (const [name, value] of values) {
-    if (known.includes(name)) continue;
-    const meant = missing.filter((option) => isNear(name, option));
-    if (meant.length !== 1) continue;
-    const detail = meant[0] === "secret" || meant[0] === "auth" ? "" : ` (it is ${shown(value)})`;
-    const message = `${call} has no option ${name}${detail}: did you mean ${meant[0]}? If not, remove it`;
-    throw invalid(message, { reason: "unknownOption", option: name });
+/** Throws unless `given` is an object without unknown keys. `needed` is an example, for a call that cannot do without options. */
+export function checkOptionNames(call: string, given: unknown, known: readonly string[], needed?: string): void {
+  if (!isRecord(given)) {
+    const remedy = needed === undefined ? `pass an object with any of ${known.join(", ")}` : `it needs at least ${needed}`;
+    throw invalid(`${call} was given ${given === undefined ? "no options" : shown(given)}: ${remedy}`);
   }
-}
-
-/**
- * Whether `name` is a likely misspelling of `option`. It catches typos (`prioritiy`), wrong case (`clustertoken`), reordered
- * words (`clientListen`) and omitted words (`electionTimeout` for `electionTimeoutMs`, `snapshotEntries` for
- * `snapshotLogEntries`).
- */
-export function isNear(name: string, option: string): boolean {
-  const words = wordsOf(option);
-  if (wordsOf(name).toSorted().join() === words.toSorted().join()) return true;
-  // Never omit the first word: a name such as `timeoutMs` is too generic to be a misspelling.
-  const shorter = words.slice(1).map((_, left) => words.filter((_word, index) => index !== left + 1).join(""));
-  const wanted = name.toLowerCase();
-  if (words.length > 2 && shorter.includes(wanted)) return true;
-  const length = Math.min(name.length, option.length);
-  return editDistance(wanted, option.toLowerCase()) <= (length < 5 ? 0 : length < 8 ? 1 : 2);
-}
-
-function wordsOf(name: string): readonly string[] {
-  return name.split(/(?=[A-Z])/).map((word) => word.toLowerCase());
-}
-
-/** The Levenshtein distance between two strings. */
-export function editDistance(one: string, other: string): number {
-  let row = Array.from({ length: other.length + 1 }, (_, index) => index);
-  for (const [line, letter] of Array.from(one).entries()) {
-    const next = [line + 1];
-    for (const [index, each] of Array.from(other).entries()) {
-      const changed = (row[index] ?? 0) + (letter === each ? 0 : 1);
-      next.push(Math.min(changed, (row[index + 1] ?? 0) + 1, (next[index] ?? 0) + 1));
-    }
-    row = next;
-  }
-  return row[other.length] ?? 0;
+  const unknown = findUnknownOption(call, given, known);
+  if (unknown !== null) throw invalid(unknown.message, { reason: "unknownOption", option: unknown.option });
 }

@@ -1,29 +1,58 @@
 /** The rules for the options of `defineMachine`, and of the methods of its result. */
-import { BOOLEAN, FUNCTION, ignoring, nullable, type OptionRules, orInfinity, wholeFrom } from "./option-rules.js";
+import { DAY_MS } from "./node-call-options.js";
+import {
+  BOOLEAN,
+  checkedLater,
+  FUNCTION,
+  type OptionRule,
+  type OptionRules,
+  orInfinity,
+  readOptions,
+  wholeFrom,
+} from "./option-rules.js";
 
-export const DAY_MS = 86_400_000;
 export const MAX_RETRY_DELAY_MS = 300_000;
 /** Below the capacity of a Map. */
 const MAX_BACKLOG = 10_000_000;
 const MAX_PAGE_ITEMS = 10_000;
+/** Each version takes a log entry, so this also rules out timestamps and similar numbers. */
+const MAX_VERSION = 10_000;
 
-/**
- * `version` has no rule on purpose. Releases have ignored a string there, such as the one of a spread package.json, and converting
- * it would convert the stored state of a running cluster.
- */
-export const MACHINE_OPTIONS = {
+/** A string, such as the version in a package.json, is not converted, because setting `version` converts the stored state. */
+const version: OptionRule = { values: wholeFrom(1, MAX_VERSION).values, accepts: wholeFrom(1, MAX_VERSION).accepts };
+
+const MACHINE_OPTIONS = {
   defineMachine: {
+    version,
+    strict: BOOLEAN,
     timeLimitMs: orInfinity(wholeFrom(1, DAY_MS)),
-    allowTermination: ignoring(BOOLEAN, "the default applies"),
-    strict: ignoring(BOOLEAN, "the machine is not strict"),
+    allowTermination: BOOLEAN,
+    ...checkedLater([
+      "initial",
+      "commands",
+      "queries",
+      "codec",
+      "migrations",
+      "holdAtVersion",
+      "heldInitial",
+      "events",
+      "limits",
+    ]),
   },
-  limits: { timers: nullable(wholeFrom(1, MAX_BACKLOG)), events: nullable(wholeFrom(1, MAX_BACKLOG)) },
-  page: { after: nullable(wholeFrom(0)), limit: nullable(wholeFrom(1, MAX_PAGE_ITEMS)) },
+  limits: { timers: wholeFrom(1, MAX_BACKLOG), events: wholeFrom(1, MAX_BACKLOG) },
+  "a page": { after: wholeFrom(0), limit: wholeFrom(1, MAX_PAGE_ITEMS) },
   handle: {
     concurrency: wholeFrom(1, 1024),
     timeoutMs: wholeFrom(1, DAY_MS),
     retryDelayMs: wholeFrom(1, MAX_RETRY_DELAY_MS),
-    onError: ignoring(FUNCTION),
+    onError: FUNCTION,
   },
   close: { timeoutMs: wholeFrom(0, DAY_MS) },
 } satisfies Record<string, OptionRules>;
+
+export function readMachineOptions<Options extends object>(
+  call: keyof typeof MACHINE_OPTIONS,
+  given: Options | undefined,
+): Options {
+  return readOptions(call, MACHINE_OPTIONS[call], given, call === "limits" ? "limits." : "");
+}

@@ -3,9 +3,10 @@
  * which remain valid as aliases.
  */
 import { RaftError } from "./errors.js";
-import { invalidOption, shown } from "./given-options.js";
+import { checkOptionNames, conflictingOptions, invalidOption, shown } from "./given-options.js";
 import type { Founder, PeerTlsOptions } from "./node-options.js";
-import { OPTION_NAMES } from "./options.js";
+import { checkedLater, readOptions } from "./option-rules.js";
+import { NEEDED } from "./options.js";
 
 /** The options for the peer port, under the names that `openServer` and `openStore` use too. */
 export interface PeerOptions {
@@ -51,36 +52,49 @@ export function parseCluster(text: string): readonly Founder[] {
 }
 
 /**
- * Returns the options under their original names, and a function that rethrows an error in the names that the caller used.
- *
- * If an option is set under both names, the original one wins, with a warning. It cannot be an error: earlier releases ignored
- * the common names, so a working program may pass a `name` that means something else.
+ * Returns the options of `call` as a plain object, which includes those that `given` inherits, such as the getters of a
+ * configuration class. Throws if a key is not in `names`. The values are not checked.
  */
+export function readMemberOptions<Options extends object>(
+  call: string,
+  given: Options,
+  names: readonly string[],
+  needed: string,
+): Options {
+  checkOptionNames(call, given, names, needed);
+  const options = readOptions(call, checkedLater(names), given);
+  // These determine the cluster ID, and 0.13.0 read them only in some cases if they were inherited.
+  const identity = ["clusterToken", "leases", ...(Reflect.get(options, "leases") === true ? ["electionTimeoutMs"] : [])];
+  const inherited = identity.find((name) => Reflect.get(options, name) !== undefined && !Object.hasOwn(given, name));
+  if (inherited === undefined) return options;
+  throw invalidOption(inherited, undefined, "is inherited, but is part of the cluster's identity: make it an own property");
+}
+
+/** Returns the options under their original names, and a function that rethrows an error in the names that the caller used. */
 export function resolveAliases<Options>(
+  call: string,
   given: object,
+  names: readonly string[],
   aliases: Aliases,
-  warn: (message: string) => void,
+  needed = NEEDED,
 ): { readonly options: Options; readonly rethrow: (error: unknown) => never } {
-  const read = (option: string): unknown => (given as Record<string, unknown> | null | undefined)?.[option];
-  const changes: Record<string, unknown> = {};
+  const options: Record<string, unknown> = {
+    ...readMemberOptions(call, given, [...names, ...aliases.map(([common]) => common)], needed),
+  };
+  const unset = aliases.filter(([, original]) => options[original] === undefined);
+  const usesCommonNames = unset.some(([common]) => options[common] !== undefined);
   for (const [common, original] of aliases) {
-    if (read(common) === undefined) continue;
-    if (read(original) === undefined) changes[original] = read(common);
-    else if (read(original) !== read(common))
-      warn(`${common} is ignored, because its alias ${original} is set to a different value: remove one of them`);
+    const value = options[common];
+    delete options[common];
+    if (options[original] === undefined) options[original] = value;
+    else if (value !== undefined && value !== options[original]) throw conflictingOptions(common, original, "remove one of them");
   }
-  const usesCommonNames = Object.keys(changes).length > 0;
+  if (typeof options["cluster"] === "string") options["cluster"] = parseCluster(options["cluster"]);
   const rename = (option: string): string => {
     const [head = "", ...rest] = option.split(".");
-    const [common = head] = aliases.find(([, original]) => original === head && read(head) === undefined) ?? [];
+    const [common = head] = unset.find(([, original]) => original === head) ?? [];
     return [common, ...rest].join(".");
   };
-  const cluster = read("cluster");
-  if (typeof cluster === "string") changes["cluster"] = parseCluster(cluster);
-  // A spread omits inherited options, such as the getters of a configuration class, and losing one could disable TLS.
-  const inherited = (): object =>
-    Object.fromEntries([...OPTION_NAMES, "name", "discover"].filter((name) => name in given).map((name) => [name, read(name)]));
-  const options = Object.keys(changes).length === 0 ? given : { ...inherited(), ...given, ...changes };
   const rethrow = (error: unknown): never => {
     throw usesCommonNames && error instanceof RaftError && error.option !== undefined ? error.renamed(rename) : error;
   };

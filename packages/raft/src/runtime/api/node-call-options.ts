@@ -1,33 +1,81 @@
-/** The rules for the options of a node's calls. Each request checks the ranges of its own numbers. */
+/** The options of each call of a node, a session, a route and a host. The code behind a call can rely on these types and ranges. */
 import type { NodeStatus } from "./node.js";
-import { asNumber, BOOLEAN, coercing, FUNCTION, ignoring, type OptionRule, type OptionRules } from "./option-rules.js";
+import {
+  asNumber,
+  BOOLEAN,
+  checkedLater,
+  FUNCTION,
+  listOf,
+  numberFrom,
+  type OptionRule,
+  type OptionRules,
+  objectOf,
+  oneOf,
+  readOptions,
+  SIGNAL,
+  STRING,
+  wholeFrom,
+  withMethods,
+} from "./option-rules.js";
 
-const NUMBER: OptionRule = {
-  values: "a number",
-  accepts: (value) => typeof value === "number",
+export const DAY_MS = 86_400_000;
+const MAX_CALLER_LENGTH = 256;
+
+export const TIMEOUT: OptionRule = {
+  values: `a number above 0 and at most ${DAY_MS}`,
+  accepts: (value) => typeof value === "number" && value > 0 && value <= DAY_MS,
   convert: asNumber,
-  fallback: (value) => ({ value, effect: null }),
 };
-/** An option needs a rule to survive the copy of an object that inherits it. */
-const ANYTHING: OptionRule = { values: "any value", accepts: () => true };
-const SWITCH = coercing(BOOLEAN, Boolean);
 
-export const NODE_CALL_OPTIONS = {
-  consistency: { atLeast: NUMBER },
-  openSession: { expireAfterMs: NUMBER, keepAlive: SWITCH, timeoutMs: NUMBER },
-  resume: { id: NUMBER, nextSequence: NUMBER },
-  change: {
-    expectedIndex: NUMBER,
-    timeoutMs: NUMBER,
-    learner: ignoring(BOOLEAN, "voters are added"),
-    force: ignoring(BOOLEAN),
-    onProgress: ignoring(FUNCTION),
-    signal: ANYTHING,
-    waitFor: ignoring({ values: '"done" or "committed"', accepts: (value) => value === "done" || value === "committed" }),
-  },
-  backup: { local: BOOLEAN, takenAt: { values: "a string", accepts: (value) => typeof value === "string" } },
-  close: { handOver: SWITCH },
+export const CALLER: OptionRule = {
+  values: `a string of at most ${MAX_CALLER_LENGTH} characters`,
+  accepts: (value) => typeof value === "string" && value.length <= MAX_CALLER_LENGTH,
+};
+
+const INDEX = wholeFrom(0);
+const POSITIVE = wholeFrom(1);
+const AT_LEAST = objectOf("consistency", { atLeast: INDEX });
+const consistency: OptionRule = {
+  ...AT_LEAST,
+  values: '"linearizable", "lease", "stale" or { atLeast: index }',
+  accepts: (value) => value === "linearizable" || value === "lease" || value === "stale" || AT_LEAST.accepts(value),
+};
+const position = objectOf("session", { id: POSITIVE, sequence: POSITIVE, lowestWaiting: POSITIVE });
+const resume = objectOf("resume", { id: POSITIVE, nextSequence: POSITIVE });
+
+const REQUEST = { timeoutMs: TIMEOUT, signal: SIGNAL };
+const COMMAND = { ...REQUEST, caller: CALLER };
+const CHANGE = { ...REQUEST, expectedIndex: INDEX, force: BOOLEAN, onProgress: FUNCTION, waitFor: oneOf("done", "committed") };
+
+const NODE_CALL_OPTIONS = {
+  propose: { ...COMMAND, onlyInTerm: INDEX, session: position },
+  read: { ...REQUEST, consistency, ...checkedLater(["timeLimit"]) },
+  openSession: { ...REQUEST, expireAfterMs: numberFrom(1, 7 * DAY_MS), keepAlive: BOOLEAN, resume },
+  "a session's call": COMMAND,
+  transferLeadership: { ...REQUEST, to: STRING },
+  "membership.add": { ...CHANGE, learner: BOOLEAN },
+  "a membership change": CHANGE,
+  backup: { local: BOOLEAN, takenAt: STRING },
+  events: { except: listOf(STRING) },
+  close: { handOver: BOOLEAN },
+  "a route's call": COMMAND,
+  createGroup: { ...REQUEST, members: listOf(STRING) },
+  removeGroup: REQUEST,
+  locate: { ...REQUEST, refresh: BOOLEAN },
+  retire: { ...REQUEST, onProgress: FUNCTION },
+  cancelRetirement: REQUEST,
+  metrics: { groups: listOf(STRING) },
+  client: { ...COMMAND, onlyInTerm: INDEX, session: withMethods("the result of `await node.openSession()`", "propose") },
+  at: COMMAND,
+  admin: REQUEST,
+  watch: { signal: SIGNAL },
+  watchQuery: { signal: SIGNAL, args: { values: "an array of the query's arguments", accepts: Array.isArray } },
 } satisfies Record<string, OptionRules>;
+
+/** Returns the options with valid values. Throws a RaftError if they are refused. */
+export function optionsOf<Options extends object>(call: keyof typeof NODE_CALL_OPTIONS, given: Options | undefined): Options {
+  return readOptions(call, NODE_CALL_OPTIONS[call], given);
+}
 
 /**
  * The caller of the few commands that must get through an overload, such as lease renewals. They bypass the queue, have

@@ -91,13 +91,13 @@ export interface Session {
    * Replicates a command, retrying until its outcome is known or `timeoutMs` has passed. Concurrent commands can execute in any
    * order. Fails with `sessionExpired` if the session has ended.
    */
-  propose(command: Uint8Array, options?: ProposeOptions): Promise<ProposeResult>;
+  propose(command: Uint8Array, options?: Pick<ProposeOptions, "caller" | "signal" | "timeoutMs">): Promise<ProposeResult>;
   /** Resets the session's expiry time. Needed only for a session that was opened with `keepAlive: false`. */
-  keepAlive(options?: ProposeOptions): Promise<void>;
+  keepAlive(options?: Pick<ProposeOptions, "signal" | "timeoutMs">): Promise<void>;
   /** Stops using the session and keeping it alive, but leaves it open so that another client can `resume` it. */
   detach(): void;
   /** Ends the session and discards its stored results. */
-  close(options?: ProposeOptions): Promise<void>;
+  close(options?: Pick<ProposeOptions, "signal" | "timeoutMs">): Promise<void>;
 }
 
 /**

@@ -1,11 +1,12 @@
 /**
- * The one rule for the options of calls, recipes, jobs and machines:
+ * The one rule for every options object:
  *
- * 1. A valid value is used. So is a value that can only mean one valid value, such as "5000" from an environment variable.
- * 2. Any other value gets a message with the option, the value and the valid values. The message is an error, unless a release has
- *    let such a value pass. Then it is a warning, and the option's fallback keeps the program running as before.
+ * 1. An option that is undefined or null is not set.
+ * 2. A valid value is used. So is a value that can only mean one valid value, such as "5000" from an environment variable.
+ * 3. Any other value, and any unknown key, is an error that says what is valid.
  */
-import { invalidValue, shown } from "./given-options.js";
+import { isRecord } from "../../core/option-names.js";
+import { checkOptionNames, invalidValue } from "./given-options.js";
 
 export interface OptionRule {
   /** The valid values. It completes the sentence "it must be …". */
@@ -13,57 +14,56 @@ export interface OptionRule {
   readonly accepts: (value: unknown) => boolean;
   /** Returns what an invalid value unambiguously stands for. The result must pass `accepts` too. */
   readonly convert?: (value: unknown) => unknown;
-  /** Returns what to use instead of an invalid value, or null to refuse it. */
-  readonly fallback?: (value: unknown) => Fallback | null;
-}
-
-interface Fallback {
-  readonly value: unknown;
-  /** Completes the sentence "the option is …, so …". Null if the value only says that the option is not set. */
-  readonly effect: string | null;
 }
 
 export type OptionRules = Readonly<Record<string, OptionRule>>;
 
-/** `option` identifies the warning, so that a caller can report it only once. */
-export type WarnAboutOption = (message: string, option: string) => void;
+const NO_OPTIONS = Object.freeze({});
 
-/** Returns the value to use for an option. Throws a RaftError if it is refused. */
-export function readOption(option: string, rule: OptionRule, value: unknown, warn?: WarnAboutOption): unknown {
+/** Returns the value to use for an option or an argument. Throws a RaftError if it is refused. */
+export function readOption<Value>(option: string, rule: OptionRule, value: Value): Value {
   if (rule.accepts(value)) return value;
   const converted = rule.convert?.(value);
-  if (converted !== undefined && rule.accepts(converted)) return converted;
-  const fallback = rule.fallback?.(value) ?? null;
-  if (fallback === null) throw invalidValue(option, value, `it must be ${rule.values}`);
-  if (fallback.effect !== null) warn?.(`${option} is ${shown(value)}, so ${fallback.effect}: it must be ${rule.values}`, option);
-  return fallback.value;
+  if (converted !== undefined && rule.accepts(converted)) return converted as Value;
+  throw invalidValue(option, value, `it must be ${rule.values}`);
 }
 
 /**
- * Applies the rules to the options that are set. It never changes `given`, and copies it only if a value is replaced. `path`
- * precedes the names of nested options in messages.
+ * Returns the options of `call` as a plain object with valid values, and never changes `given`. Throws a RaftError if they are
+ * refused. `path` precedes the names of nested options in messages.
  */
 export function readOptions<Options extends object>(
+  call: string,
   rules: OptionRules,
-  given: Options,
-  warn?: WarnAboutOption,
+  given: Options | undefined,
   path = "",
 ): Options {
-  let read = given;
-  for (const option in rules) {
-    const value: unknown = (given as Record<string, unknown>)[option];
-    if (value === undefined) continue;
-    const used = readOption(path + option, rules[option] as OptionRule, value, warn);
-    if (used !== value) read = { ...(read === given ? copyOf(rules, given) : read), [option]: used };
+  if (given === undefined || given === null) return NO_OPTIONS as Options;
+  if (isValidLiteral(rules, given)) return given;
+  checkOptionNames(call, given, Object.keys(rules));
+  const read: Record<string, unknown> = {};
+  for (const [option, rule] of Object.entries(rules)) {
+    // The option may be inherited, as is a getter or a method of a configuration class.
+    const value: unknown = Reflect.get(given, option);
+    if (value === undefined || (value === null && !rule.accepts(null))) continue;
+    read[option] = rule === FUNCTION && typeof value === "function" ? value.bind(given) : readOption(path + option, rule, value);
   }
-  return read;
+  return read as Options;
 }
 
-/** A spread alone would lose the options that a configuration object inherits, such as the getters and methods of its class. */
-function copyOf<Options extends object>(rules: OptionRules, given: Options): Options {
-  const inherited = Object.keys(rules).filter((option) => option in given);
-  const bound = (value: unknown): unknown => (typeof value === "function" ? value.bind(given) : value);
-  return { ...given, ...Object.fromEntries(inherited.map((option) => [option, bound(Reflect.get(given, option))])) };
+/** Nearly every call ends here, so this visits only the options that are set. */
+function isValidLiteral(rules: OptionRules, given: object): boolean {
+  if (Object.getPrototypeOf(given) !== Object.prototype) return false;
+  for (const name of Object.getOwnPropertyNames(given)) {
+    const value = (given as Record<string, unknown>)[name];
+    if (value !== undefined && !(Object.hasOwn(rules, name) && rules[name]?.accepts(value))) return false;
+  }
+  return true;
+}
+
+/** The rules for options whose values are validated by the code that uses them. */
+export function checkedLater(names: readonly string[]): OptionRules {
+  return Object.fromEntries(names.map((name) => [name, { values: "any value", accepts: () => true }]));
 }
 
 /** Converts a bigint, or a string that spells a number. Returns any other value unchanged. */
@@ -102,38 +102,67 @@ const SWITCH_VALUES = new Map<unknown, boolean>([
   [0, false],
 ]);
 
+/** For a value that is used as it was given. */
+export const SWITCH: OptionRule = { values: "true or false", accepts: (value) => typeof value === "boolean" };
+
 export const BOOLEAN: OptionRule = {
-  values: "true or false",
-  accepts: (value) => typeof value === "boolean",
+  ...SWITCH,
   convert: (value) => SWITCH_VALUES.get(typeof value === "string" ? value.trim().toLowerCase() : value),
 };
 
-export const STRING: OptionRule = { values: "a string", accepts: (value) => typeof value === "string" };
+/** A lone surrogate cannot be encoded as UTF-8, so different strings that contain one would be stored alike. */
+export const STRING: OptionRule = {
+  values: "a string of valid Unicode",
+  accepts: (value) => typeof value === "string" && !/\p{Surrogate}/u.test(value),
+};
 
 export const FUNCTION: OptionRule = { values: "a function", accepts: (value) => typeof value === "function" };
 
-const NOT_SET: Fallback = { value: undefined, effect: null };
+export const SIGNAL: OptionRule = {
+  ...withMethods("an AbortSignal", "addEventListener", "removeEventListener"),
+  convert: (controller) => (controller as { readonly signal?: unknown } | null)?.signal,
+};
 
-/** For an option that a release has read null as "not set". */
-export function nullable(rule: OptionRule): OptionRule {
-  return { ...rule, fallback: (value) => (value === null ? NOT_SET : (rule.fallback?.(value) ?? null)) };
+export function withMethods(values: string, ...methods: readonly string[]): OptionRule {
+  const accepts = (value: unknown): boolean =>
+    methods.every((name) => typeof (value as Record<string, unknown> | null | undefined)?.[name] === "function");
+  return { values, accepts };
 }
 
-/** For an option whose invalid values a release has ignored. That includes every new option, whose name was unknown before. */
-export function ignoring(rule: OptionRule, effect = "it is ignored"): OptionRule {
-  return nullable({ ...rule, fallback: (value) => rule.fallback?.(value) ?? { value: undefined, effect } });
+/** For an object whose properties are checked separately. */
+export function recordLike(example: string): OptionRule {
+  return { values: `an object such as ${example}`, accepts: isRecord };
 }
 
-/** For an option that a release has coerced, as `Number` or `Boolean` do. It applies if the result is valid. */
-export function coercing(rule: OptionRule, coerce: (value: unknown) => unknown): OptionRule {
-  const fallback = (given: unknown): Fallback | null => {
-    try {
-      const value = coerce(given);
-      return rule.accepts(value) ? { value, effect: `${shown(value)} is used` } : null;
-    } catch {
-      // Symbols and objects without a prototype cannot be coerced.
-      return null;
-    }
+export function oneOf(...choices: readonly string[]): OptionRule {
+  return {
+    values: `one of ${choices.map((choice) => `"${choice}"`).join(", ")}`,
+    accepts: (value) => choices.includes(value as string),
   };
-  return { ...rule, fallback };
+}
+
+export function listOf(item: OptionRule): OptionRule {
+  return {
+    values: `a list in which each item is ${item.values}`,
+    accepts: (value) => Array.isArray(value) && Array.from(value).every(item.accepts),
+  };
+}
+
+/**
+ * The rule for the option `name`, whose value is an object that needs all of `fields`. A misspelled field is therefore missing, so
+ * further keys are harmless, and a program can pass a record of its own.
+ */
+export function objectOf(name: string, fields: OptionRules): OptionRule {
+  const names = Object.keys(fields);
+  return {
+    values: `an object with ${names.join(" and ")}`,
+    accepts: (value) => isRecord(value) && names.every((field) => fields[field]?.accepts(value[field])),
+    convert(value) {
+      if (!isRecord(value)) return undefined;
+      if (names.some((field) => value[field] === undefined)) checkOptionNames(name, value, names);
+      return Object.fromEntries(
+        Object.entries(fields).map(([field, rule]) => [field, readOption(`${name}.${field}`, rule, value[field])]),
+      );
+    },
+  };
 }

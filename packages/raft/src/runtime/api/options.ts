@@ -7,7 +7,18 @@ import { encodeUtf8 } from "../../core/utf8.js";
 import { parseAddress } from "./address.js";
 import { checkOptionNames, invalidOption, invalidValue, shown } from "./given-options.js";
 import { checkFactory } from "./machine-factory.js";
-import type { Founder, PeerTlsOptions, RaftNodeOptions } from "./node-options.js";
+import type { Founder, PeerTlsOptions, RaftNodeOptions, TlsPolicy } from "./node-options.js";
+import {
+  FUNCTION,
+  type OptionRule,
+  oneOf,
+  readOption,
+  readOptions,
+  recordLike,
+  STRING,
+  SWITCH,
+  withMethods,
+} from "./option-rules.js";
 import { checkSecret } from "./secret.js";
 import type { Wording } from "./structured-error.js";
 
@@ -75,13 +86,8 @@ export interface DiscoveredCluster {
   readonly founding: Configuration | null;
 }
 
-/**
- * The non-numeric options. The type makes an omission a compile error. `logger` and `localSocket` are left out, because released
- * programs may pass keys that would count as misspellings of them.
- */
-const NON_NUMERIC_OPTIONS: {
-  readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMERIC_OPTIONS | "logger" | "localSocket">]-?: true;
-} = {
+/** The non-numeric options. The type makes an omission a compile error. */
+const NON_NUMERIC_OPTIONS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMERIC_OPTIONS>]-?: true } = {
   id: true,
   address: true,
   join: true,
@@ -93,17 +99,27 @@ const NON_NUMERIC_OPTIONS: {
   leases: true,
   tls: true,
   secret: true,
+  logger: true,
+  localSocket: true,
 };
 
-const TLS_OPTION_NAMES = Object.keys({
-  certFile: true,
-  keyFile: true,
-  trustedCaFile: true,
-  optional: true,
-  policy: true,
-} satisfies {
-  readonly [Name in keyof PeerTlsOptions]-?: true;
-});
+const TLS = recordLike('{ certFile: "a.crt", keyFile: "a.key", trustedCaFile: "ca.crt" }');
+const TLS_OPTION_NAMES: readonly (keyof PeerTlsOptions)[] = ["certFile", "keyFile", "trustedCaFile", "optional", "policy"];
+const TLS_VERSION = oneOf("TLSv1.2", "TLSv1.3");
+const POLICY_RULES: { readonly [Name in keyof TlsPolicy]-?: OptionRule } = {
+  minVersion: TLS_VERSION,
+  maxVersion: TLS_VERSION,
+  ciphers: STRING,
+  judge: FUNCTION,
+  allowsUnfitCertificate: SWITCH,
+};
+const LOGGER = withMethods("an object with the methods info, warn and error", "info", "warn", "error");
+
+export const MAX_ZONE_BYTES = 64;
+export const ZONE: OptionRule = {
+  values: `a string of at most ${MAX_ZONE_BYTES} bytes, such as "eu-west-1a"`,
+  accepts: (value) => typeof value === "string" && (encodeUtf8(value)?.length ?? Number.POSITIVE_INFINITY) <= MAX_ZONE_BYTES,
+};
 
 export const OPTION_NAMES: readonly string[] = [...Object.keys(NON_NUMERIC_OPTIONS), ...Object.keys(NUMERIC_OPTIONS)];
 
@@ -204,12 +220,15 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   if (utf8Length("clusterToken", clusterToken) > 256)
     throw invalidOption("clusterToken", clusterToken, "is longer than 256 bytes: shorten it");
   if (options.listenAddress !== undefined) checkAddress("listenAddress", options.listenAddress);
-  if (options.tls !== undefined)
-    checkOptionNames("tls", options.tls, TLS_OPTION_NAMES, '{ certFile: "a.crt", keyFile: "a.key", trustedCaFile: "ca.crt" }');
+  if (options.tls !== undefined) {
+    checkOptionNames("tls", readOption("tls", TLS, options.tls), TLS_OPTION_NAMES);
+    readOption("tls.optional", SWITCH, options.tls.optional ?? false);
+    checkTlsPolicy("tls.policy", options.tls.policy);
+  }
   if (options.secret !== undefined) checkSecret(options.secret, options.tls === undefined ? null : "tls");
   checkText("directory", options.directory);
-  for (const field of ["join", "leases"] as const)
-    if (typeof (options[field] ?? false) !== "boolean") throw invalidValue(field, options[field], "it must be true or false");
+  for (const field of ["join", "leases", "localSocket"] as const) readOption(field, SWITCH, options[field] ?? false);
+  if ((options.logger ?? null) !== null) readOption("logger", LOGGER, options.logger);
   if (options.directory === "") throw invalidOption("directory", "", "is empty: set it to this node's data directory");
   const numbers = checkNumbers(options);
   if (numbers.heartbeatIntervalMs * 2 > numbers.electionTimeoutMs) {
@@ -222,6 +241,11 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   }
   const cluster = [...options.cluster].sort((a, b) => (a.name < b.name ? -1 : 1));
   return { ...numbers, id: options.id, cluster, clusterToken, leases: options.leases ?? false, address, join };
+}
+
+/** `option` is the path of the policy. */
+export function checkTlsPolicy(option: string, policy: unknown): void {
+  readOptions(option, POLICY_RULES, policy as TlsPolicy | undefined, `${option}.`);
 }
 
 function checkNumbers(options: RaftNodeOptions): NumberOptions {

@@ -1,9 +1,10 @@
 /** The options of a replica that finds its peers by discovery, and their validation. */
 import { encodeUtf8 } from "../../core/utf8.js";
-import { checkOptionNames, conflictingOptions, invalidOption, invalidValue, shown } from "../api/given-options.js";
+import { checkOptionNames, conflictingOptions, invalidOption, invalidValue } from "../api/given-options.js";
 import type { PeerOptions } from "../api/member-options.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
-import { checkAddress, checkName, checkNodeOptions, type NodeOptions, OPTION_NAMES } from "../api/options.js";
+import { readOption, SWITCH } from "../api/option-rules.js";
+import { checkAddress, checkName, checkNodeOptions, type NodeOptions, OPTION_NAMES, ZONE } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { clusterIdOf, hexadecimal } from "../cluster-id.js";
@@ -69,19 +70,18 @@ const NAMES = Object.keys({
   insecure: true,
 } satisfies { readonly [Name in keyof DiscoveryOptions | "name"]-?: true });
 
+export const REPLICA_OPTION_NAMES = [...OPTION_NAMES, ...NAMES];
+
 /** Leaves space for the suffix within a member name's 64 bytes. */
 export const MAX_NAME_PREFIX_BYTES = 55;
-const MAX_ZONE_BYTES = 64;
 const STABILIZATION_TIMEOUTS = 2;
 const REPLACE_AFTER_TIMEOUTS = 10;
 const DAY_MS = 86_400_000;
 
-const EXAMPLE_OPTIONS = '{ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: () => new Counter() }';
+export const EXAMPLE_OPTIONS = '{ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: () => new Counter() }';
 
 /** The validated options of a replica. */
 export interface ReplicaSettings {
-  /** Describes the options that were ignored. */
-  readonly warnings: readonly string[];
   readonly namePrefix: string;
   /** Null if the replica must find its own address among the discovered ones. */
   readonly address: string | null;
@@ -100,13 +100,13 @@ export interface ReplicaSettings {
 
 /** Validates the options of a replica and fills in defaults. Throws a RaftError. */
 export function checkReplicaOptions(options: ReplicaOptions, defaultName = "replica"): ReplicaSettings {
-  checkOptionNames("openReplica", options, [...OPTION_NAMES, ...NAMES], EXAMPLE_OPTIONS);
+  checkOptionNames("openReplica", options, REPLICA_OPTION_NAMES, EXAMPLE_OPTIONS);
   const { name = defaultName, address = null, discover: _discover, ...rest } = options;
   const {
     expect = 3,
     bootstrap = true,
     insecure = false,
-    voters = expect >= 5 ? 5 : 3,
+    voters = Number.isInteger(expect) && expect >= 5 ? 5 : 3,
     minVoters = 1,
     replaceAfterMs,
     zone = "",
@@ -122,8 +122,7 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
     checkAddress("address", address);
     checkReachable("address", address);
   }
-  for (const [field, value] of Object.entries({ bootstrap, insecure }))
-    if (typeof value !== "boolean") throw invalidValue(field, value, "it must be true or false");
+  for (const [field, value] of Object.entries({ bootstrap, insecure })) readOption(field, SWITCH, value);
   checkRange("expect", expect, 1, 64);
   if (![1, 3, 5, 7].includes(voters)) throw invalidValue("voters", voters, "it must be 1, 3, 5 or 7");
   checkRange("minVoters", minVoters, 1, voters);
@@ -140,11 +139,7 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
     );
   const { electionTimeoutMs, clusterToken, leases } = node;
   if (replaceAfterMs !== undefined) checkRange("replaceAfterMs", replaceAfterMs, electionTimeoutMs, DAY_MS);
-  // Earlier releases ignored this key, so a program may pass one of its own.
-  const isZone = typeof zone === "string" && (encodeUtf8(zone)?.length ?? Number.POSITIVE_INFINITY) <= MAX_ZONE_BYTES;
-  const wrongZone = `zone is ${shown(zone)}, and is ignored: it must be a string of at most ${MAX_ZONE_BYTES} bytes, such as "eu-west-1a"`;
   return {
-    warnings: isZone ? [] : [wrongZone],
     namePrefix: name,
     address,
     expect,
@@ -157,7 +152,7 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
     },
     fingerprint: hexadecimal(clusterIdOf([], clusterToken, leases ? electionTimeoutMs : 0)),
     token: hexadecimal(clusterIdOf([], clusterToken, 0)),
-    zone: isZone ? zone : "",
+    zone: readOption("zone", ZONE, zone ?? ""),
     node: { ...node, cluster: [], join: true },
   };
 }

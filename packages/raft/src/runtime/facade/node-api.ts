@@ -11,12 +11,7 @@ import { RaftError } from "../api/errors.js";
 import { invalid, shown } from "../api/given-options.js";
 import { interruptible } from "../api/interruptible.js";
 import type {
-  AbortSignalLike,
-  ChangeOptions,
   CloseOptions,
-  Membership,
-  MembershipProgress,
-  MembershipResult,
   NodeBackupOptions,
   NodeReadiness,
   OpenSessionOptions,
@@ -27,14 +22,12 @@ import type {
   Session,
   TransferOptions,
 } from "../api/node.js";
-import { NODE_CALL_OPTIONS } from "../api/node-call-options.js";
-import { asNumber, readOptions } from "../api/option-rules.js";
+import { optionsOf } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { isTerminable } from "../api/time-limit.js";
 import type { Group } from "../group/group.js";
-import type { WantedChange } from "../group/membership/membership.js";
 import type { BackupSource } from "../group/online-backup.js";
-import { type GiveUp, NO_REPLICA, notExecuted, type Settle, unexplained, unknownOutcome } from "../group/outcomes.js";
+import { NO_REPLICA, unexplained } from "../group/outcomes.js";
 import type { SettleProposal } from "../group/proposals/proposal.js";
 import {
   acceptProposal,
@@ -51,8 +44,9 @@ import { relayCommand } from "../group/sessions/relay.js";
 import { metricsOf } from "../group/status/metrics.js";
 import { probeReadiness } from "../group/status/readiness.js";
 import { type AsyncScope, contextsOf } from "../ports.js";
+import { membershipApi } from "./membership-api.js";
+import { promised, promisedInPlace, rejectedLater, rejecting, type Submit } from "./promised.js";
 
-const NO_OPTIONS: ProposeOptions = {};
 const GROUPS = new WeakMap<object, Group>();
 /** Unlike an entry in `GROUPS`, a property survives when a program wraps its node in a proxy or spreads it into another object. */
 const LOG_WARNING = Symbol("logWarning");
@@ -75,10 +69,8 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.blocker };
   }
 
-  function propose(command: Uint8Array, options: ProposeOptions = NO_OPTIONS): Promise<ProposeResult> {
-    const { signal, caller = "", session } = options;
-    const timeoutMs = asNumber(options.timeoutMs);
-    const onlyInTerm = options.onlyInTerm === undefined ? 0 : asNumber(options.onlyInTerm);
+  function propose(command: Uint8Array, options?: ProposeOptions): Promise<ProposeResult> {
+    const { signal, caller = "", session, timeoutMs, onlyInTerm = 0 } = optionsOf("propose", options);
     if (session !== undefined) {
       if (onlyInTerm !== 0) return Promise.reject(invalid("onlyInTerm cannot be combined with session: remove one of them"));
       return promised(node, signal, (settle) => relayCommand(node, session, command, timeoutMs, caller, settle));
@@ -94,33 +86,33 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     return promise;
   }
 
-  function openSession(options: OpenSessionOptions = {}): Promise<Session> {
-    const request = { ...converted(node, "openSession", options) };
-    if (request.resume) request.resume = converted(node, "resume", request.resume);
-    return promised(node, options.signal, (settle) =>
+  function openSession(options?: OpenSessionOptions): Promise<Session> {
+    const request = optionsOf("openSession", options);
+    return promised(node, request.signal, (settle) =>
       openClientSession(node, request, (error, session) => settle(error, session === null ? null : sessionApi(node, session))),
     );
   }
 
-  function transferLeadership({ to, timeoutMs, signal }: TransferOptions = {}): Promise<string> {
-    return promised(node, signal, (settle) => submitTransfer(node, to ?? null, asNumber(timeoutMs), settle));
+  function transferLeadership(options?: TransferOptions): Promise<string> {
+    const { to = null, timeoutMs, signal } = optionsOf("transferLeadership", options);
+    return promised(node, signal, (settle) => submitTransfer(node, to, timeoutMs, settle));
   }
 
-  function close(options: CloseOptions = {}): Promise<void> {
-    const { handOver = true } = converted(node, "close", options);
+  function close(options?: CloseOptions): Promise<void> {
+    const { handOver = true } = optionsOf("close", options);
     closing ??= new Promise((resolve) => contexts.detached(() => node.close(resolve, handOver)));
     return closing;
   }
 
   const api: RaftNode<Machine> = {
-    propose,
-    openSession,
-    read: (query, options) => read(node, query, options),
+    propose: rejecting(propose),
+    openSession: rejecting(openSession),
+    read: rejecting((query, options) => read(node, query, options)),
     membership: membershipApi(node, changeMembers),
-    transferLeadership,
+    transferLeadership: rejecting(transferLeadership),
     stepDown: () => node.stepDown(),
     backup: (options) =>
-      interruptible(backup(node, typeof options === "string" ? { takenAt: options } : converted(node, "backup", options ?? {}))),
+      interruptible(backup(node, optionsOf("backup", typeof options === "string" ? { takenAt: options } : options))),
     status: () => node.status(),
     metrics: () => metricsOf(node),
     readiness,
@@ -129,10 +121,11 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
       return failed;
     },
     events(options) {
+      const checked = optionsOf("events", options);
       node.keep();
-      return node.events.listen(options);
+      return node.events.listen(checked);
     },
-    close,
+    close: rejecting(close),
     [Symbol.asyncDispose]: () => close(),
   };
   GROUPS.set(api, node);
@@ -143,8 +136,9 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
 function read<Machine extends StateMachine, T>(
   node: Group<Machine>,
   query: Query<Machine, T>,
-  { consistency = "linearizable", timeoutMs, signal, timeLimit }: ReadOptions = {},
+  options: ReadOptions | undefined,
 ): Promise<T> {
+  const { consistency = "linearizable", timeoutMs, signal, timeLimit } = optionsOf("read", options);
   if (typeof query !== "function")
     return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
   const isDetached = isTerminable(timeLimit);
@@ -152,8 +146,8 @@ function read<Machine extends StateMachine, T>(
   const submit: Submit<T> = (settle) => {
     const giveUp = submitQuery(
       node,
-      consistency && typeof consistency === "object" ? converted(node, "consistency", consistency) : consistency,
-      asNumber(timeoutMs),
+      consistency,
+      timeoutMs,
       (machine, stopwatch) => {
         // An error of the query rejects the read, instead of failing the node.
         try {
@@ -229,51 +223,6 @@ export async function checkReadinessOnce(node: RaftNode<StateMachine>, timeoutMs
   return new Promise((resolve) => probeReadiness(group, timeoutMs, (reason) => resolve({ ready: reason === null, reason })));
 }
 
-function converted<Options extends object>(node: Group, call: keyof typeof NODE_CALL_OPTIONS, options: Options): Options {
-  return readOptions(NODE_CALL_OPTIONS[call], options, (message) => node.warning(`${call}: ${message}`));
-}
-
-/** `addLearners` is not public. It lets `quorate member replace --all-groups` replace a learner with a learner in one change. */
-type Replacement = Parameters<Membership["replace"]>[0] &
-  Pick<Extract<WantedChange, { readonly kind: "members" }>, "addLearners">;
-
-/** A host passes its own `changeMembers`, which checks its groups first. */
-export function membershipApi(node: Group, changeMembers: SubmitChange): Membership {
-  function change(wanted: WantedChange, options: ChangeOptions = {}): Promise<MembershipResult> {
-    const {
-      expectedIndex = null,
-      timeoutMs,
-      signal,
-      onProgress = null,
-      waitFor = "done",
-      force = false,
-    } = converted(node, "change", options);
-    const scope = contextsOf(node.clock).capture();
-    const report = onProgress && ((progress: MembershipProgress) => scope.runInAsyncScope(onProgress, undefined, progress));
-    const asked = { expectedIndex, timeoutMs, onProgress: report, untilCommitted: waitFor === "committed", force };
-    return promised(node, signal, (settle) => {
-      const abandon = changeMembers(wanted, asked, settle);
-      return () => abandon?.(unknownOutcome("aborted", "the signal was aborted; the change is still in progress"));
-    });
-  }
-
-  return {
-    add: (members, given = {}) => {
-      const options = converted(node, "change", given);
-      const listed = [members].flat();
-      return change({ kind: "members", ...(options.learner === true ? { addLearners: listed } : { add: listed }) }, options);
-    },
-    remove: (names, options) => change({ kind: "members", remove: [names].flat() }, options),
-    replace: ({ remove, add, addLearners = [] }: Replacement, options) =>
-      change({ kind: "members", remove, add, addLearners }, options),
-    promote: (names, options) => change({ kind: "members", promote: [names].flat() }, options),
-    demote: (names, options) => change({ kind: "members", demote: [names].flat() }, options),
-    readdress: (name, address, options) => change({ kind: "readdress", name, address }, options),
-    cancel: (options) => change({ kind: "cancel" }, options),
-    wait: (options) => change({ kind: "wait" }, options),
-  };
-}
-
 /** What a query has thrown. */
 class Thrown {
   readonly error: unknown;
@@ -298,66 +247,13 @@ const settlePromise: SettleProposal = (error, result, _reply, waiter) => {
   (waiter as Resolve)(result ?? rejectedLater(error ?? unexplained()));
 };
 
-type Submit<T> = (settle: Settle<T | Promise<T>>) => GiveUp | null;
-
-/**
- * Wraps a callback-based request in a promise, and abandons the request when the signal is aborted. The stack trace of a
- * rejection shows where the caller made or awaits the call.
- */
-export function promised<T>({ clock }: Group, signal: AbortSignalLike | undefined, submit: Submit<T>): Promise<T> {
-  const { detached } = contextsOf(clock);
-  return promisedInPlace(signal, (settle) => {
-    const giveUp = detached(() => submit(settle));
-    return giveUp && ((code) => detached(() => giveUp(code)));
-  });
-}
-
-/** Like `promised`, but submits the request in the caller's async context. */
-export function promisedInPlace<T>(signal: AbortSignalLike | undefined, submit: Submit<T>): Promise<T> {
-  if (signal?.aborted === true)
-    return Promise.reject(notExecuted("aborted", "the signal was aborted before the request was made"));
-  let isSubmitted = false;
-  let refusal = null as RaftError | null;
-  const promise = new Promise<T>((resolve) => {
-    let isSettled = false;
-    let onAbort = null as (() => void) | null;
-    const abandon = submit((error, result) => {
-      isSettled = true;
-      if (onAbort !== null) signal?.removeEventListener("abort", onAbort);
-      if (result !== null) resolve(result);
-      else if (isSubmitted) resolve(rejectedLater(error ?? unexplained()));
-      else refusal = error ?? unexplained();
-    });
-    isSubmitted = true;
-    if (signal === undefined || abandon === null || isSettled) return;
-    onAbort = () => abandon("aborted");
-    // A callback such as `onProgress` may have aborted the signal while the request was being submitted.
-    if (signal.aborted) onAbort();
-    else signal.addEventListener("abort", onAbort);
-  });
-  return refusal === null ? promise : Promise.reject(withCurrentStack(refusal));
-}
-
-/**
- * Rejects with an error whose async stack trace includes the caller. The engine records the awaiting functions only while it runs
- * a reaction of the promise, so the error must be created in a reaction, after the caller's promise has adopted this one. The two
- * awaits wait for that adoption. Successful calls do not pay this cost.
- */
-async function rejectedLater(error: RaftError): Promise<never> {
-  await Promise.resolve();
-  await Promise.resolve();
-  throw withCurrentStack(error);
-}
-
-/**
- * Copies an error to capture the current stack. Several callers can fail with the same error, and each needs its own stack trace.
- */
-function withCurrentStack(error: RaftError): RaftError {
-  return new RaftError(error.code, error.message, error);
-}
-
 function sessionApi<Machine extends StateMachine>(node: Group, session: ClientSession<Machine>): Session {
-  const done = (settle: Settle<true>) => (error: RaftError | null) => settle(error, error === null ? true : null);
+  const request = async (method: "keepAlive" | "close", options: ProposeOptions | undefined): Promise<void> => {
+    const { timeoutMs, signal } = optionsOf("a session's call", options);
+    await promised<true>(node, signal, (settle) =>
+      session[method](timeoutMs, (error) => settle(error, error === null ? true : null)),
+    );
+  };
   return {
     id: session.id,
     expireAfterMs: session.expireAfter / 1000,
@@ -365,15 +261,13 @@ function sessionApi<Machine extends StateMachine>(node: Group, session: ClientSe
     get nextSequence() {
       return session.nextSequence;
     },
-    propose: (command, { timeoutMs, signal } = {}) =>
-      promised(node, signal, (settle) => session.propose(command, asNumber(timeoutMs), settle)),
-    keepAlive: async ({ timeoutMs, signal } = {}) => {
-      await promised<true>(node, signal, (settle) => session.keepAlive(asNumber(timeoutMs), done(settle)));
-    },
+    propose: rejecting((command, options) => {
+      const { timeoutMs, signal } = optionsOf("a session's call", options);
+      return promised(node, signal, (settle) => session.propose(command, timeoutMs, settle));
+    }),
+    keepAlive: (options) => request("keepAlive", options),
     detach: () => session.detach(),
-    close: async ({ timeoutMs, signal } = {}) => {
-      await promised<true>(node, signal, (settle) => session.close(asNumber(timeoutMs), done(settle)));
-    },
+    close: (options) => request("close", options),
   };
 }
 

@@ -1,6 +1,7 @@
 /** The promise-based calls of ../host/placement, which raft-host.ts includes in `RaftHost`. */
 import type { AbortSignalLike } from "../api/node.js";
-import { asNumber, FUNCTION, nullable, readOption } from "../api/option-rules.js";
+import { optionsOf } from "../api/node-call-options.js";
+import { readOption, STRING } from "../api/option-rules.js";
 import type { Group } from "../group/group.js";
 import { settleNow } from "../group/outcomes.js";
 import { type SubmitChange, submitChange } from "../group/requests.js";
@@ -9,7 +10,7 @@ import type { Placer } from "../host/placement/placer.js";
 import type { RetirementProgress } from "../host/placement/status.js";
 import { contextsOf } from "../ports.js";
 import { asError } from "../task.js";
-import { promised } from "./node-api.js";
+import { promised } from "./promised.js";
 
 /** Options for `retire`. After a timeout or an abort, the call stops waiting, but the retirement continues. */
 export interface RetireOptions {
@@ -25,22 +26,23 @@ export function retirementApi(
   warn: (message: string) => void,
 ): Record<"retire" | "cancelRetirement", (name: string, options?: RetireOptions) => Promise<void>> {
   return {
-    async retire(name, { timeoutMs, signal, onProgress } = {}) {
-      readOption("onProgress", nullable(FUNCTION), onProgress ?? null);
+    async retire(name, options) {
+      readOption("the name", STRING, name);
+      const { timeoutMs, signal, onProgress } = optionsOf("retire", options);
       const scope = contextsOf(root.clock).capture();
       const report = (progress: RetirementProgress): void => {
         try {
-          if (onProgress != null) scope.runInAsyncScope(onProgress, undefined, progress);
+          if (onProgress !== undefined) scope.runInAsyncScope(onProgress, undefined, progress);
         } catch (error) {
           warn(`retire: onProgress threw an error: ${asError(error).message}`);
         }
       };
-      await promised<true>(root, signal, (settle) =>
-        placer.retire(name, { timeoutMs: asNumber(timeoutMs), onProgress: report }, settle),
-      );
+      await promised<true>(root, signal, (settle) => placer.retire(name, { timeoutMs, onProgress: report }, settle));
     },
-    async cancelRetirement(name, { timeoutMs, signal } = {}) {
-      await promised<true>(root, signal, (settle) => placer.cancelRetirement(name, asNumber(timeoutMs), settle));
+    async cancelRetirement(name, options) {
+      readOption("the name", STRING, name);
+      const { timeoutMs, signal } = optionsOf("cancelRetirement", options);
+      await promised<true>(root, signal, (settle) => placer.cancelRetirement(name, timeoutMs, settle));
     },
   };
 }

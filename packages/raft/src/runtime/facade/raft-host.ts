@@ -2,12 +2,13 @@
 /** The public types of RaftHost, and its promise-based wrapper around ../host/group-host.ts. */
 
 import type { RaftError } from "../api/errors.js";
-import { checkOptionNames, invalid, shown } from "../api/given-options.js";
+import { checkOptionNames, invalid, invalidValue, shown } from "../api/given-options.js";
 import { checkFactory } from "../api/machine-factory.js";
 import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeReadiness, NodeStatus, RaftNode } from "../api/node.js";
+import { optionsOf } from "../api/node-call-options.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
-import { asNumber, BOOLEAN, readOption } from "../api/option-rules.js";
-import { checkNodeOptions, NEEDED, OPTION_NAMES } from "../api/options.js";
+import { BOOLEAN, readOption, STRING } from "../api/option-rules.js";
+import { checkName, checkNodeOptions, NEEDED, OPTION_NAMES } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import { unexplained } from "../group/outcomes.js";
@@ -24,8 +25,10 @@ import type { PlacementStatus } from "../host/placement/status.js";
 import { stateInBackup } from "../offline/backup.js";
 import { contextsOf, type Disk, type Ports } from "../ports.js";
 import { runTask, type Task } from "../task.js";
-import { createNodeApi, membershipApi, nodeApiWith, promised } from "./node-api.js";
+import { membershipApi } from "./membership-api.js";
+import { createNodeApi, nodeApiWith } from "./node-api.js";
 import { guardedChanges, type RetireOptions, retirementApi } from "./placement-api.js";
+import { promised, rejecting } from "./promised.js";
 import { ReplicaHook } from "./replica-hook.js";
 import { createRoute, type GroupRoute } from "./route.js";
 
@@ -235,6 +238,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   close(options?: CloseOptions): Promise<void>;
 }
 
+export const HOST_OPTION_NAMES = [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders", "placement"];
+
 /** Creates a host without opening it. Throws a RaftError if an option is invalid. */
 export function createGroupHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine>,
@@ -242,20 +247,19 @@ export function createGroupHost<Machine extends StateMachine>(
   holdWeakly?: HoldWeakly,
   newRaft?: GroupHostOptions<Machine>["newRaft"],
 ): GroupHost<Machine> {
-  checkOptionNames("openRaftHost", options, [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders"], NEEDED);
+  checkOptionNames("openRaftHost", options, HOST_OPTION_NAMES, NEEDED);
   checkFactory(options.stateMachine);
   const { stateMachine, idleHeartbeatMs = 60_000, maxGroups = 2000, balanceLeaders, placement: _placement, ...rest } = options;
-  const optionWarnings: string[] = [];
-  const placement = readPlacement(options, (message) => optionWarnings.push(message));
+  const placement = readPlacement(options.placement);
   // This factory is never called, because the state machine of group 0 is the group registry.
   const node = checkNodeOptions({ ...rest, stateMachine: () => stateMachine("", 0) }, "openRaftHost");
   const min = 10 * node.electionTimeoutMs;
   if (!Number.isSafeInteger(idleHeartbeatMs) || (idleHeartbeatMs !== 0 && (idleHeartbeatMs < min || idleHeartbeatMs > 3_600_000)))
     throw invalid(
-      `idleHeartbeatMs is ${idleHeartbeatMs}: it must be 0, or a whole number from ${min} (ten election timeouts) to 3600000`,
+      `idleHeartbeatMs is ${shown(idleHeartbeatMs)}: it must be 0, or a whole number from ${min} (ten election timeouts) to 3600000`,
     );
   if (!Number.isSafeInteger(maxGroups) || maxGroups < 1 || maxGroups > MAX_GROUPS)
-    throw invalid(`maxGroups is ${maxGroups}: it must be a whole number from 1 to ${MAX_GROUPS} (default 2000)`);
+    throw invalid(`maxGroups is ${shown(maxGroups)}: it must be a whole number from 1 to ${MAX_GROUPS} (default 2000)`);
   // The suffix changes the cluster ID, so that a host and a standalone node never join the same cluster.
   const token = `${node.clusterToken}\u0000groups`;
   return new GroupHost<Machine>(
@@ -267,9 +271,7 @@ export function createGroupHost<Machine extends StateMachine>(
       holdWeakly,
       newRaft,
       placement,
-      optionWarnings,
-      balanceLeaders:
-        balanceLeaders === undefined ? placement !== null : readOption("balanceLeaders", BOOLEAN, balanceLeaders) === true,
+      balanceLeaders: readOption("balanceLeaders", BOOLEAN, balanceLeaders ?? placement !== null),
     },
     makePorts(),
   );
@@ -296,15 +298,14 @@ export function createHostApi<Machine extends StateMachine>(
     onMistake?.(message);
   };
 
-  for (const message of host.optionWarnings) warn(message);
-
   const apiOf = ({ node }: Pick<HostedGroup<Machine>, "node">): RaftNode<Machine> => {
     const api = nodes.get(node) ?? nodeApiWith(node, guardedChanges(host.placer, node));
     nodes.set(node, api);
     return api;
   };
 
-  function close({ handOver = true }: CloseOptions = {}): Promise<void> {
+  function close(options?: CloseOptions): Promise<void> {
+    const { handOver = true } = optionsOf("close", options);
     closing ??= detached(() => closeHost(host, [...hooks], handOver));
     return closing;
   }
@@ -318,13 +319,8 @@ export function createHostApi<Machine extends StateMachine>(
   }
 
   function metrics(options?: { readonly groups?: readonly string[] }): string {
-    const names = options?.groups;
-    // Earlier releases ignored the argument.
-    if (names !== undefined && !Array.isArray(names))
-      warn(`metrics: groups is ${shown(names)}, and is ignored: pass an array of names`);
-    const selected = Array.isArray(names)
-      ? [...new Set<string>(names)].flatMap((name) => host.find(name) ?? [])
-      : [...host.groups];
+    const { groups: names } = optionsOf("metrics", options);
+    const selected = names === undefined ? [...host.groups] : [...new Set(names)].flatMap((name) => host.find(name) ?? []);
     // The first scrape starts the check, and has no verdict to report.
     const [isChecked, { ready }] = [host.isChecked, readiness()];
     const groups = selected.map(({ node }) => node);
@@ -337,6 +333,7 @@ export function createHostApi<Machine extends StateMachine>(
   }
 
   function* restore(name: string, file: string): Task<RaftNode<Machine>> {
+    readOption("the name", STRING, name);
     const backup = typeof file === "string" ? locate?.(file) : undefined;
     if (backup === undefined) throw invalid(`file is ${shown(file)}: it must be the path of a backup`);
     const { state } = yield* stateInBackup(backup.disk, backup.name);
@@ -344,14 +341,13 @@ export function createHostApi<Machine extends StateMachine>(
   }
 
   return {
-    createGroup: async (name, { members, timeoutMs, signal } = {}) => {
-      if (Array.isArray(members) && new Set(members).size < members.length)
-        warn(
-          `createGroup: the members of ${shown(name)} (${members.join(", ")}) repeat a name, so the group has only ${new Set(members).size} of ${members.length}: list each host once`,
-        );
+    createGroup: async (name, options) => {
+      const { members, timeoutMs, signal } = optionsOf("createGroup", options);
+      const repeated = members?.find((member, index) => members.indexOf(member) < index);
+      if (repeated !== undefined) throw invalidValue("members", members, `it repeats ${shown(repeated)}, so list each host once`);
       return apiOf(
         await promised<HostedGroup<Machine>>(host.root, signal, (settle) =>
-          host.create(name, members ?? null, asNumber(timeoutMs), settle),
+          host.create(name, members ?? null, timeoutMs, settle),
         ),
       );
     },
@@ -364,11 +360,13 @@ export function createHostApi<Machine extends StateMachine>(
           ),
         ),
       ),
-    removeGroup: async (name, { timeoutMs, signal } = {}) => {
-      await promised<true>(host.root, signal, (settle) => host.remove(name, asNumber(timeoutMs), settle));
+    removeGroup: async (name, options) => {
+      checkName("group", name);
+      const { timeoutMs, signal } = optionsOf("removeGroup", options);
+      await promised<true>(host.root, signal, (settle) => host.remove(name, timeoutMs, settle));
     },
     group: (name) => {
-      const found = host.find(name);
+      const found = host.find(readOption("the name", STRING, name));
       return found === null ? null : apiOf(found);
     },
     route: (name) => createRoute(host, name),
@@ -381,7 +379,7 @@ export function createHostApi<Machine extends StateMachine>(
     metrics,
     failed: root.failed,
     events: () => root.events(),
-    close,
+    close: rejecting(close),
     [Symbol.asyncDispose]: () => close(),
   };
 }
@@ -389,12 +387,12 @@ export function createHostApi<Machine extends StateMachine>(
 async function locateGroup<Machine extends StateMachine>(
   host: GroupHost<Machine>,
   name: string,
-  { refresh = false, timeoutMs, signal }: LocateOptions = {},
+  options: LocateOptions | undefined,
 ): Promise<GroupLocation | null> {
-  if (typeof name !== "string") throw invalid(`the name is ${shown(name)}: it must be a string`);
-  const isFresh = readOption("refresh", BOOLEAN, refresh) === true;
+  readOption("the name", STRING, name);
+  const { refresh = false, timeoutMs, signal } = optionsOf("locate", options);
   const found = await promised<GroupLocation | "absent">(host.root, signal, (settle) =>
-    host.locate(name, isFresh, asNumber(timeoutMs), settle),
+    host.locate(name, refresh, timeoutMs, settle),
   );
   return found === "absent" ? null : found;
 }

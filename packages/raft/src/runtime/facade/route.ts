@@ -1,12 +1,13 @@
 /** The public type of a route, and its promise-based wrapper around ../host/routing/routing.ts. */
-import { invalid, shown } from "../api/given-options.js";
+import { invalid } from "../api/given-options.js";
 import type { ProposeOptions, ProposeResult } from "../api/node.js";
-import { asNumber } from "../api/option-rules.js";
+import { optionsOf } from "../api/node-call-options.js";
+import { readOption, STRING } from "../api/option-rules.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { GroupRecord } from "../host/group-files.js";
 import type { GroupHost } from "../host/group-host.js";
 import type { CallRequest } from "../host/routing/call.js";
-import { promised, promisedInPlace } from "./node-api.js";
+import { promised, promisedInPlace, rejecting } from "./promised.js";
 
 /** Options of a routed call. */
 export type RouteOptions = Pick<ProposeOptions, "caller" | "signal" | "timeoutMs">;
@@ -48,9 +49,10 @@ export function routedQueryOf(target: unknown): RoutedQuery | undefined {
   return (target as { readonly [QUERY]?: RoutedQuery } | null | undefined)?.[QUERY];
 }
 
-/** Throws if the options of a call need the node of a replica. */
-export function checkRouteOptions({ session, onlyInTerm }: Partial<Record<keyof ProposeOptions, unknown>>): void {
-  if (session === undefined && onlyInTerm === undefined) return;
+/** Like `optionsOf`, but explains the options that need the node of a replica. */
+export function routeOptionsOf(call: "at" | "a route's call", given: RouteOptions | undefined): RouteOptions {
+  const { session, onlyInTerm }: Partial<Record<keyof ProposeOptions, unknown>> = given ?? {};
+  if (session === undefined && onlyInTerm === undefined) return optionsOf(call, given);
   const option = session === undefined ? "onlyInTerm" : "session";
   throw invalid(`${option} does not work with a route or with at: use it with a replica's node, which host.group returns`, {
     option,
@@ -58,30 +60,29 @@ export function checkRouteOptions({ session, onlyInTerm }: Partial<Record<keyof 
 }
 
 export function createRoute<Machine extends StateMachine>(host: GroupHost<Machine>, name: string): GroupRoute<Machine> {
-  if (typeof name !== "string") throw invalid(`the name is ${shown(name)}: it must be a string`);
+  readOption("the name", STRING, name);
   const { routing, root } = host;
 
   // A command runs no user code here, and only schedules work, so it need not be detached from its caller's async context.
-  function propose(command: Uint8Array, options: RouteOptions = {}): Promise<ProposeResult> {
-    return promisedInPlace<ProposeResult>(options.signal, (settle) => {
-      checkRouteOptions(options);
+  function propose(command: Uint8Array, options?: RouteOptions): Promise<ProposeResult> {
+    const { caller = "", timeoutMs, signal } = routeOptionsOf("a route's call", options);
+    return promisedInPlace<ProposeResult>(signal, (settle) => {
       // The caller may reuse its buffer at once, but a later attempt needs the bytes.
       const message = command instanceof Uint8Array ? new Uint8Array(command) : command;
-      const { caller = "", timeoutMs } = options;
-      const call = routing.submit({ name, operation: "command", message, caller, timeoutMs: asNumber(timeoutMs) }, settle);
+      const call = routing.submit({ name, operation: "command", message, caller, timeoutMs }, settle);
       return call && ((code) => call.giveUp(code));
     });
   }
 
   const query: RoutedQuery = (message, { signal, timeoutMs }, watch) =>
     promised(root, signal, (settle) => {
-      const request = { name, operation: "query", message, caller: "", timeoutMs: asNumber(timeoutMs) } as const;
+      const request = { name, operation: "query", message, caller: "", timeoutMs } as const;
       const call = routing.submit({ ...request, ...watch }, (error, result, record) =>
         settle(error, result && record && { ...result, record }),
       );
       return call && ((code) => call.giveUp(code));
     });
 
-  const route = { name, propose, [QUERY]: query };
+  const route = { name, propose: rejecting(propose), [QUERY]: query };
   return route;
 }

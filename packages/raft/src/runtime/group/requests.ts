@@ -8,9 +8,9 @@
 import type { Index, Micros, Term } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
 import type { Executor } from "../api/executor.js";
-import { invalid, shown } from "../api/given-options.js";
+import { invalid, invalidValue, shown } from "../api/given-options.js";
 import type { Consistency, MembershipProgress, MembershipResult, NodeStatus, ReadOptions } from "../api/node.js";
-import { type Standing, standingOf, WHILE_STANDING } from "../api/node-call-options.js";
+import { CALLER, type Standing, standingOf, TIMEOUT, WHILE_STANDING } from "../api/node-call-options.js";
 import { checkAddress, checkName } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -38,10 +38,8 @@ import type { StartedGroup } from "./start-group.js";
 const DEFAULT_TIMEOUT_MS = 5000;
 /** The default is long, because a new member may have a lot to catch up on. */
 const DEFAULT_CHANGE_TIMEOUT_MS = 60_000;
-const MAX_TIMEOUT_MS = 86_400_000;
 /** Urgent commands are accepted beyond the limits on pending commands, up to this size for each of their two callers. */
 const URGENT_BYTES = 64 * 1024;
-const MAX_CALLER_LENGTH = 256;
 
 /** What a request needs of the group that serves it. */
 export interface RequestTarget<Machine extends StateMachine = StateMachine>
@@ -165,8 +163,7 @@ export function submitRead<Machine extends StateMachine>(
   const { running, reads, options } = node;
   const isStale = consistency === "stale";
   const wanted = isStale ? 0 : consistency === "linearizable" ? null : consistency.atLeast;
-  const refusal =
-    refuseIfStopped(node) ?? checkTimeout(timeoutMs) ?? (wanted === null || isStale ? null : checkAtLeast(consistency, wanted));
+  const refusal = refuseIfStopped(node) ?? checkTimeout(timeoutMs);
   if (refusal !== null) return settleNow(settle, refusal);
   if (isStale && running === null && !node.isNonMember) return settleNow(settle, notBootstrapped(node));
   const standing =
@@ -286,7 +283,7 @@ export function submitTransfer(
   settle: Settle<string>,
 ): (() => void) | null {
   const { running, transfers } = node;
-  const refusal = refuseIfStopped(node) ?? checkTimeout(timeoutMs);
+  const refusal = refuseIfStopped(node);
   const target = running?.raft.configuration.members.find(({ name }) => name === to)?.id ?? null;
   if (refusal !== null) return settleNow(settle, refusal);
   if (running === null || running.raft.leaderId === null)
@@ -328,11 +325,7 @@ export function submitChange(
   settle: Settle<MembershipResult>,
 ): ((error: RaftError) => void) | null {
   const membership = node.running?.membership ?? null;
-  const refusal =
-    refuseIfStopped(node) ??
-    checkTimeout(timeoutMs) ??
-    (expectedIndex === null ? null : checkIndex("expectedIndex", expectedIndex)) ??
-    checkChange(wanted);
+  const refusal = refuseIfStopped(node) ?? checkChange(wanted);
   if (refusal !== null) return settleNow(settle, refusal);
   if (membership === null)
     return settleNow(settle, redirected(node, node.isNonMember ? refusalWithoutCore(wanted) : notBootstrapped(node)));
@@ -361,11 +354,12 @@ function checkChange(wanted: WantedChange): RaftError | null {
     }
     if (wanted.kind !== "members") return null;
     for (const { name, address, incarnation } of [...(wanted.add ?? []), ...(wanted.addLearners ?? [])]) {
+      if (name !== undefined) checkName("name", name);
       checkAddress("address", address, `of ${name ?? "the new member"}`);
       checkReachable("address", address, `of ${name ?? "the new member"}`);
-      checkName("name", name ?? address);
-      if (incarnation !== undefined && !/^[0-9a-f]{16}$/.test(incarnation))
-        return invalid(`incarnation is "${incarnation.slice(0, 40)}": it must be 16 hexadecimal digits, as shown by status()`);
+      if (name === undefined) checkName("name", address);
+      if (incarnation !== undefined && !(typeof incarnation === "string" && /^[0-9a-f]{16}$/.test(incarnation)))
+        return invalid(`incarnation is ${shown(incarnation)}: it must be 16 hexadecimal digits, as shown by status()`);
     }
     return null;
   } catch (error) {
@@ -455,27 +449,14 @@ function refuseOverload({ options, proposals, running }: RequestTarget, command:
   );
 }
 
-export function checkCaller(caller: string): RaftError | null {
-  if (typeof caller === "string" && caller.length <= MAX_CALLER_LENGTH) return null;
-  return invalid(
-    `caller has ${String(caller).length} characters: it must be a string of at most ${MAX_CALLER_LENGTH} characters`,
-  );
+/** The caller and the timeout of a routed call come from another host, so `optionsOf` has not seen them. */
+function checkCaller(caller: string): RaftError | null {
+  return CALLER.accepts(caller) ? null : invalidValue("caller", caller, `it must be ${CALLER.values}`);
 }
 
-export function checkTimeout(timeoutMs: number | undefined): RaftError | null {
-  if (timeoutMs === undefined || (Number.isFinite(timeoutMs) && timeoutMs > 0 && timeoutMs <= MAX_TIMEOUT_MS)) return null;
-  return invalid(`timeoutMs is ${shown(timeoutMs)}: it must be a number above 0 and at most ${MAX_TIMEOUT_MS}`);
-}
-
-/** JavaScript callers can pass any value here. */
-function checkAtLeast(consistency: Consistency, atLeast: Index): RaftError | null {
-  if (typeof consistency === "object") return checkIndex("atLeast", atLeast);
-  return invalid(`consistency is "${consistency}": it must be "linearizable", "lease", "stale" or { atLeast: index }`);
-}
-
-function checkIndex(field: string, index: Index): RaftError | null {
-  if (Number.isSafeInteger(index) && index >= 0) return null;
-  return invalid(`${field} is ${shown(index)}: it must be a log index, a non-negative integer`);
+function checkTimeout(timeoutMs: number | undefined): RaftError | null {
+  if (timeoutMs === undefined || TIMEOUT.accepts(timeoutMs)) return null;
+  return invalidValue("timeoutMs", timeoutMs, `it must be ${TIMEOUT.values}`);
 }
 
 export function deadline({ clock }: Pick<GroupContext, "clock">, timeoutMs: number | undefined): number {

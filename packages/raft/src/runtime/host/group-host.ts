@@ -66,8 +66,6 @@ export interface GroupHostOptions<Machine extends StateMachine> {
   readonly maxGroups: number;
   readonly balanceLeaders?: boolean;
   readonly placement?: PlacementOptions | null;
-  /** The mistakes in the options that do not prevent the host from opening. */
-  readonly optionWarnings?: readonly string[];
   readonly holdWeakly?: HoldWeakly | undefined;
   /** Lets tools substitute an instrumented core, which must behave like `Raft`. */
   readonly newRaft?: ((group: number, start: RaftStart) => Raft) | undefined;
@@ -197,13 +195,9 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     else this.surveys.received(from, note);
   }
 
-  get optionWarnings(): readonly string[] {
-    return this.#options.optionWarnings ?? [];
-  }
-
   #warningsOfOptions(): readonly string[] {
     const { warning } = this.placer;
-    return warning === null ? this.optionWarnings : [...this.optionWarnings, warning];
+    return warning === null ? [] : [warning];
   }
 
   #stoppedGroups(): readonly number[] {

@@ -8,7 +8,7 @@ import { RaftError } from "../api/errors.js";
 import { invalid } from "../api/given-options.js";
 import type { WantedChange } from "../group/membership/membership.js";
 import { notExecuted } from "../group/outcomes.js";
-import { checkTimeout, type SubmitChange, submitChange } from "../group/requests.js";
+import { type SubmitChange, submitChange } from "../group/requests.js";
 import { memberName } from "../member-id.js";
 import { call, OneByOne, type Task } from "../task.js";
 import type { GroupSurveys, Survey } from "./group-surveys.js";
@@ -35,7 +35,7 @@ export class HostRemoval {
       isAborted = true;
       settle(notExecuted("aborted", "the signal was aborted before the change was requested"), null);
     };
-    const check = (): Task<readonly string[]> => this.#check(wanted, options.force === true, options.timeoutMs);
+    const check = (): Task<readonly string[]> => this.#check(wanted, options.force === true);
     const checkAndSubmit = function* (): Task<void> {
       const warnings = yield* check();
       for (const warning of warnings) root.warning(warning);
@@ -54,12 +54,12 @@ export class HostRemoval {
   };
 
   /** Returns warnings about the change, or throws a RaftError to refuse it. */
-  *#check(wanted: WantedChange, isForced: boolean, timeoutMs: number | undefined): Task<readonly string[]> {
+  *#check(wanted: WantedChange, isForced: boolean): Task<readonly string[]> {
     const root = this.#root;
     const hosts = hostsOf(root);
     const leaving = hosts.filter((id) => wanted.kind === "members" && wanted.remove?.includes(memberName(id)) === true);
-    // `submitChange` refuses the call itself if the host has stopped, or the timeout is invalid.
-    if (leaving.length === 0 || isForced || !root.isUp || checkTimeout(timeoutMs) !== null) return [];
+    // `submitChange` refuses the call itself if the host has stopped.
+    if (leaving.length === 0 || isForced || !root.isUp) return [];
     const survey = yield* call<Survey>((done) => this.#surveys.run({ groups: "all", onEnd: (result) => done(null, result) }));
     const list = listOf(root);
     if (!root.isUp || list === "notStarted") return [];

@@ -2,8 +2,8 @@
 import type { Micros } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { type GiveUp, notExecuted, type Settle, settleNow, WHO_IS_UP } from "../group/outcomes.js";
-import { checkTimeout, deadline, submitRead } from "../group/requests.js";
+import { type GiveUp, notExecuted, type Settle, WHO_IS_UP } from "../group/outcomes.js";
+import { deadline, submitRead } from "../group/requests.js";
 import { call, runTask, type Task } from "../task.js";
 import { Timers } from "../timers.js";
 import type { GroupRecord } from "./group-files.js";
@@ -32,8 +32,6 @@ export function locateByName<Machine extends StateMachine>(
   settle: Settle<GroupLocation | "absent">,
 ): GiveUp | null {
   const { root } = parts;
-  const refusal = checkTimeout(request.timeoutMs);
-  if (refusal !== null) return settleNow(settle, refusal);
   const expiresAt = deadline(root, request.timeoutMs);
   const timeout = new Timers(root.clock).create();
   let isSettled = false;

@@ -35,7 +35,8 @@ const WEIGHTS: Readonly<Record<IncidentKind, number>> = {
   lateAnswers: 0,
 };
 
-export const KINDS = (Object.keys(WEIGHTS) as IncidentKind[]).filter((kind) => WEIGHTS[kind] > 0);
+export const ALL_KINDS = Object.keys(WEIGHTS) as IncidentKind[];
+export const KINDS = ALL_KINDS.filter((kind) => WEIGHTS[kind] > 0);
 
 export interface StormLimits {
   readonly nodes: number;

@@ -5,18 +5,17 @@
 
 import type { Index, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
-import { invalid, shown } from "../../api/given-options.js";
+import { invalid } from "../../api/given-options.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Timer } from "../../timers.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../outcomes.js";
-import { checkTimeout, type RequestTarget, recordRefusal, refuseSize } from "../requests.js";
+import { type RequestTarget, recordRefusal, refuseSize } from "../requests.js";
 import type { SessionRequest } from "../session-table/request.js";
 import type { SessionReply } from "../session-table/table.js";
 import { asUnknown, retryUntilKnown } from "./retry-until-known.js";
 
 const DEFAULT_EXPIRE_AFTER_MS = 60_000;
-const MAX_EXPIRE_AFTER_MS = 604_800_000;
 
 export interface OpenRequest {
   readonly expireAfterMs?: number | undefined;
@@ -35,8 +34,6 @@ export function openClientSession<Machine extends StateMachine>(
   { expireAfterMs = DEFAULT_EXPIRE_AFTER_MS, resume, keepAlive = true, timeoutMs }: OpenRequest,
   settle: Settle<ClientSession<Machine>>,
 ): GiveUp | null {
-  const refusal = checkTimeout(timeoutMs) ?? checkExpiry(expireAfterMs) ?? checkResume(resume);
-  if (refusal !== null) return settleNow(settle, refusal);
   const { maxSessions, maxSessionRequests: maxRequests, maxSessionResultBytes: maxResultBytes } = node.options;
   const limits = { expireAfter: Math.round(expireAfterMs * 1000), maxSessions, maxRequests, maxResultBytes };
   const request: SessionRequest = resume === undefined ? { kind: "open", ...limits } : { kind: "keepAlive", session: resume.id };
@@ -94,7 +91,6 @@ export class ClientSession<Machine extends StateMachine> {
     const [lowestWaiting = sequence] = this.#waiting;
     const refusal =
       this.#endError ??
-      checkTimeout(timeoutMs) ??
       refuseSize(this.#node, command) ??
       (sequence - lowestWaiting >= this.maxRequests
         ? notExecuted(
@@ -147,7 +143,7 @@ export class ClientSession<Machine extends StateMachine> {
     timeoutMs: number | undefined,
     settle: (error: RaftError | null) => void,
   ): GiveUp | null {
-    const refusal = this.#endError ?? checkTimeout(timeoutMs);
+    const refusal = this.#endError;
     return refusal === null ? this.#request({ kind, session: this.id }, timeoutMs, settle) : settleNow(settle, refusal);
   }
 
@@ -214,19 +210,4 @@ function expiredError(session: Index, how: string, inDoubt: boolean): RaftError 
     outcome: inDoubt ? "unknown" : "not-executed",
     retry: "never",
   });
-}
-
-function checkExpiry(expireAfterMs: number): RaftError | null {
-  if (Number.isFinite(expireAfterMs) && expireAfterMs >= 1 && expireAfterMs <= MAX_EXPIRE_AFTER_MS) return null;
-  return invalid(
-    `expireAfterMs is ${shown(expireAfterMs)}: it must be from 1 to ${MAX_EXPIRE_AFTER_MS} (default ${DEFAULT_EXPIRE_AFTER_MS})`,
-  );
-}
-
-function checkResume(resume: OpenRequest["resume"]): RaftError | null {
-  if (resume === undefined) return null;
-  for (const name of ["id", "nextSequence"] as const)
-    if (!Number.isSafeInteger(resume[name]) || resume[name] < 1)
-      return invalid(`resume: ${name} is ${shown(resume[name])}: it must be a positive integer`);
-  return null;
 }

@@ -4,15 +4,7 @@ import { invalid } from "../../api/given-options.js";
 import type { ProposeResult, SessionPosition } from "../../api/node.js";
 import { type GiveUp, type Settle, settleNow } from "../outcomes.js";
 import type { SettleProposal } from "../proposals/proposal.js";
-import {
-  checkCaller,
-  checkTimeout,
-  micros,
-  type RequestTarget,
-  recordRefusal,
-  refuseSize,
-  submitSessionRequest,
-} from "../requests.js";
+import { micros, type RequestTarget, recordRefusal, refuseSize, submitSessionRequest } from "../requests.js";
 import { encodeSessionRequest } from "../session-table/request.js";
 import { errorOf } from "./client-session.js";
 
@@ -27,7 +19,7 @@ export function relayCommand(
   caller: string,
   settle: Settle<ProposeResult>,
 ): GiveUp | null {
-  const refusal = checkPosition(position) ?? checkTimeout(timeoutMs) ?? checkCaller(caller) ?? refuseSize(node, command);
+  const refusal = checkPosition(position) ?? refuseSize(node, command);
   if (refusal !== null) return settleNow(settle, recordRefusal(node, refusal));
   const { id, sequence, lowestWaiting } = position;
   const request = encodeSessionRequest({ kind: "command", session: id, sequence, lowestWaiting, command }, node.proposals.room);
@@ -40,13 +32,7 @@ export function relayCommand(
   return submitSessionRequest(node, request, { time: call.start + call.timeout, call }, applied, caller === "" ? LANE : caller);
 }
 
-function checkPosition({ id, sequence, lowestWaiting }: SessionPosition): RaftError | null {
-  if (isPositive(id) && isPositive(lowestWaiting) && isPositive(sequence) && sequence >= lowestWaiting) return null;
-  return invalid(
-    `session has id ${id}, sequence ${sequence} and lowestWaiting ${lowestWaiting}: they must be positive integers, and sequence must not be below lowestWaiting`,
-  );
-}
-
-function isPositive(value: number): boolean {
-  return Number.isSafeInteger(value) && value >= 1;
+function checkPosition({ sequence, lowestWaiting }: SessionPosition): RaftError | null {
+  if (sequence >= lowestWaiting) return null;
+  return invalid(`session has sequence ${sequence} and lowestWaiting ${lowestWaiting}: sequence must not be below lowestWaiting`);
 }

@@ -1,8 +1,7 @@
-/** The option `placement`. Earlier releases ignored that key, so an invalid value and a misspelled name only cause a warning. */
-import { encodeUtf8 } from "../../../core/utf8.js";
-import { isNear, shown } from "../../api/given-options.js";
-import { ignoring, type OptionRule, readOption, wholeFrom } from "../../api/option-rules.js";
-import { MAX_ZONE_BYTES } from "../../wire/payload.js";
+/** The option `placement`. */
+import { checkOptionNames } from "../../api/given-options.js";
+import { readOption, wholeFrom } from "../../api/option-rules.js";
+import { ZONE } from "../../api/options.js";
 
 /** Makes the cluster choose each group's hosts, and move groups when hosts are added, retired or removed. */
 export interface PlacementOptions {
@@ -15,31 +14,11 @@ export interface PlacementOptions {
   readonly zone?: string | undefined;
 }
 
-const IS_OFF = "placement is ignored";
-const OBJECT: OptionRule = { values: "an object, such as { replicas: 3 }", accepts: (value) => typeof value === "object" };
-const ZONE: OptionRule = {
-  values: `a string of at most ${MAX_ZONE_BYTES} bytes, such as "rack-1"`,
-  accepts: (value) => typeof value === "string" && (encodeUtf8(value)?.length ?? Number.POSITIVE_INFINITY) <= MAX_ZONE_BYTES,
-};
-
-/** Returns null if the option is not set, or is invalid. */
-export function readPlacement(
-  options: { readonly placement?: unknown },
-  warn: (message: string) => void,
-): PlacementOptions | null {
-  const warnOfNearMiss = (given: object, option: string, path = ""): void => {
-    if (Reflect.get(given, option) != null) return;
-    for (const [name, value] of Object.entries(given))
-      if (value != null && isNear(name, option))
-        warn(
-          `openRaftHost has no option ${path}${name} (it is ${shown(value)}), so it is ignored: did you mean ${path}${option}?`,
-        );
-  };
-  warnOfNearMiss(options, "placement");
-  const given = readOption("placement", ignoring(OBJECT), options.placement ?? null, warn) as Partial<PlacementOptions> | null;
-  if (given == null) return null;
-  warnOfNearMiss(given, "zone", "placement.");
-  const replicas = readOption("placement.replicas", ignoring(wholeFrom(1, 15), IS_OFF), given.replicas ?? undefined, warn);
-  const zone = readOption("placement.zone", ignoring(ZONE), given.zone ?? null, warn) as string | undefined;
-  return typeof replicas === "number" ? { replicas, zone } : null;
+/** Returns null if the option is not set. */
+export function readPlacement(given: PlacementOptions | null | undefined): PlacementOptions | null {
+  if (given === undefined || given === null) return null;
+  checkOptionNames("placement", given, ["replicas", "zone"], "{ replicas: 3 }");
+  const replicas = readOption("placement.replicas", wholeFrom(1, 15), given.replicas);
+  const zone = given.zone ?? undefined;
+  return { replicas, zone: zone === undefined ? zone : readOption("placement.zone", ZONE, zone) };
 }

@@ -4,7 +4,7 @@ import { RaftError } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
 import type { ErrorReason } from "../../api/structured-error.js";
 import { type GiveUp, type Settle, settleNow, unexplained, unknownOutcome } from "../../group/outcomes.js";
-import { checkTimeout, micros, refuseIfStopped, submitRead } from "../../group/requests.js";
+import { micros, refuseIfStopped, submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import { call, runTask, type Task } from "../../task.js";
 import { MAX_REPLICAS } from "../capacity.js";
@@ -52,7 +52,7 @@ export class RetireCalls {
   }
 
   #run(body: (current: Call) => Task<unknown>, timeoutMs: number | undefined, settle: Settle<true>): GiveUp | null {
-    const refusal = refuseIfStopped(this.#root) ?? checkTimeout(timeoutMs);
+    const refusal = refuseIfStopped(this.#root);
     if (refusal !== null) return settleNow(settle, refusal);
     const current: Call = { isOver: false, state: "the call may still take effect, and can be repeated" };
     const timer = this.#root.timers.create();

@@ -10,7 +10,7 @@ import type { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { Group } from "../../group/group.js";
 import { notExecuted } from "../../group/outcomes.js";
-import { checkCaller, checkTimeout, micros, refuseIfStopped, refuseSize } from "../../group/requests.js";
+import { micros, refuseIfStopped, refuseSize } from "../../group/requests.js";
 import { memberOf } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import { Timers } from "../../timers.js";
@@ -76,12 +76,10 @@ export class Routing {
 
   /** A watch that has been accepted is not refused later. */
   #refusal(request: CallRequest): RaftError | null {
-    const { name, operation, message, caller, timeoutMs, previous } = request;
+    const { name, operation, message, previous } = request;
     if (this.#unacknowledged !== null) return notExecuted("closed", "this host is closed");
     return (
       refuseIfStopped(this.#root) ??
-      checkTimeout(timeoutMs) ??
-      checkCaller(caller) ??
       (operation === "command" ? refuseSize(this.#root, message) : null) ??
       (previous === undefined ? this.#quotas.refusal(name, quotaOf(request)) : null)
     );

@@ -436,18 +436,10 @@ describe("a session", () => {
     expect(follower.harness.values).toEqual([1, 2]);
   });
 
-  test("cannot be resumed if it does not exist, and invalid requests are not sent", () => {
+  test("cannot be resumed if it does not exist", () => {
     const follower = new Follower();
     const error = { code: "sessionExpired", outcome: "unknown" };
     expect(() => follower.openSession({ resume: { id: 99, nextSequence: 1 } })).toThrow(expect.objectContaining(error));
-    for (const wrong of [
-      { expireAfterMs: 0 },
-      { expireAfterMs: Number.NaN },
-      { resume: { id: 0, nextSequence: 1 } },
-      { resume: { id: 1, nextSequence: 1.5 } },
-      { timeoutMs: -1 },
-    ])
-      expect(() => follower.openSession(wrong)).toThrow(expect.objectContaining({ code: "invalidArgument" }));
   });
 });
 

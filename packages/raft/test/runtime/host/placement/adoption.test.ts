@@ -24,16 +24,13 @@ function isMarkedOnDisk(world: PlacedHosts, name: string): boolean {
   return isMarked;
 }
 
-test("without the option, and with a misspelled one, hosts send nothing new, and mark nothing", () => {
+test("without the option, hosts send nothing new, and mark nothing", () => {
   const kinds = new Set<string>();
-  const options = { placement: undefined, placemnt: placement };
+  const options = { placement: undefined };
   const world = new PlacedHosts("abc", "", { options, sent: (_from, payload) => void (payload.ok && kinds.add(payload.kind)) });
   world.populate(1).run(5000);
   expect(kinds).not.toContain("placement");
-  expect(world.api("a").status()).toMatchObject({
-    placement: null,
-    host: { warnings: expect.arrayContaining([expect.stringContaining("did you mean placement?")]) },
-  });
+  expect(world.api("a").status().placement).toBeNull();
   expect(() => world.retire("c")).toThrow("this call requires the placement option on every host");
   expect(isMarkedOnDisk(world, "a")).toBe(false);
 });

@@ -186,20 +186,23 @@ test("an announcement can be decoded, however many groups are stuck, and however
 });
 
 test.each([
-  [{ placement: { replicas: "3", zone: "rack" } }, { replicas: 3, zone: "rack" }, null],
-  [{ replicas: 3, zone: "rack", placement: null }, null, null],
-  [{ placment: { replicas: 3 } }, null, "no option placment (it is an object), so it is ignored: did you mean placement?"],
-  [{ placement: "eu" }, null, 'placement is "eu", so it is ignored: it must be an object'],
+  [undefined, null],
+  [null, null],
+  [{ replicas: "3", zone: null }, { replicas: 3 }],
   [
-    { placement: { replica: 3 } },
-    null,
-    "placement.replicas is undefined, so placement is ignored: it must be a whole number from 1 to 15",
+    { replicas: 3, zone: "rack" },
+    { replicas: 3, zone: "rack" },
   ],
-  [{ placement: { replicas: 0 } }, null, "placement.replicas is 0"],
-  [{ placement: { replicas: 3, zone: "é".repeat(33) } }, { replicas: 3 }, "it must be a string of at most 64 bytes"],
-  [{ placement: { replicas: 3, Zone: "rack" } }, { replicas: 3 }, "did you mean placement.zone?"],
-])("the options %j", (options, expected, warning) => {
-  const warnings: string[] = [];
-  expect(readPlacement(options as object, (message) => warnings.push(message))).toEqual(expected);
-  expect(warnings).toEqual(warning === null ? [] : [expect.stringContaining(warning)]);
+])("the option %j is read as %j", (given, expected) => {
+  expect(readPlacement(given as never)).toEqual(expected);
+});
+
+test.each([
+  [3, "placement was given 3: it needs at least { replicas: 3 }"],
+  [{}, "placement.replicas is undefined: it must be a whole number from 1 to 15"],
+  [{ replicas: 0 }, "placement.replicas is 0"],
+  [{ replicas: 3, zone: "é".repeat(33) }, "it must be a string of at most 64 bytes"],
+  [{ replicas: 3, Zone: "rack" }, "placement has no option Zone: did you mean zone?"],
+])("the option %j is refused", (given, message) => {
+  expect(() => readPlacement(given as never)).toThrow(message);
 });
