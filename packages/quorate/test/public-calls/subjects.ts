@@ -5,7 +5,7 @@ import * as raft from "@quorate/raft";
 import * as check from "@quorate/raft/check";
 import * as sim from "@quorate/raft/sim";
 import * as raftTesting from "@quorate/raft/testing";
-import { freePort, Processes, present } from "@quorate/test-support";
+import { freePort, Processes } from "@quorate/test-support";
 import * as quorate from "quorate";
 import * as quorateTesting from "quorate/testing";
 import { onTestFinished } from "vitest";
@@ -83,15 +83,19 @@ function ofHost(select: (host: raft.RaftHost) => object) {
 }
 
 async function ofStore(): Promise<Subject> {
-  const store = closedLater(await quorate.openStore({ directory: folder(), metrics: true }));
+  const store = closedLater(await quorate.openStore({ directory: folder() }));
+  // A lease waits for the entries that a member writes at startup.
+  await (await store.lease()).release();
   await store.put("key", "1");
   const samples = {
     ...{ key: "key", keys: "key", value: "2", revision: 0, by: 1, codec: quorate.text, work, name: "name", permits: 2 },
     ...{ prefix: "", token: 1, cron: "0 3 1 1 *", "backfillJob.options": { from: new Date(0) } },
   };
-  const leases = async (): Promise<string> =>
-    present(/^\w+lease_granted_total .+/m.exec(await store.metrics())?.[0], "the metric");
-  return { target: store, samples, state: async () => [await store.revision(), await leases(), store.readiness()] };
+  return {
+    target: store,
+    samples,
+    state: async () => [await store.revision(), store.node.status().lastLogIndex, store.readiness()],
+  };
 }
 
 async function ofTransaction(): Promise<Subject> {
