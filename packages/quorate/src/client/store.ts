@@ -3,8 +3,8 @@
 import "./basics/dispose-symbols.js";
 import { asNumber, interruptible } from "@quorate/raft/internal";
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
-import { checkCodec, checkFunction, checkTarget, invalidArgument } from "./basics/arguments.js";
-import { type Method, readCallOptions } from "./basics/call-options.js";
+import { checkFunction, checkTarget, invalidArgument } from "./basics/arguments.js";
+import { CODEC, type Method, readCallOptions } from "./basics/call-options.js";
 import { type Codec, isPending } from "./basics/codec.js";
 import { invalid, type StoreError } from "./basics/errors.js";
 import { type Log, PROCESS_LOG } from "./basics/log.js";
@@ -119,7 +119,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   as<Other, OtherInput = Other>(codec: Codec<Other, OtherInput>): Store<Other, OtherInput> {
-    checkCodec("as", codec);
+    if (!CODEC.accepts(codec)) throw invalidArgument("as", "codec", codec, `pass ${CODEC.values}`);
     return new Store(this.#shared, codec);
   }
 
@@ -564,7 +564,6 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     work: (run: JobRun) => unknown,
     options: ScheduleOptions = {},
   ): Promise<ScheduledJob> {
-    checkTarget("schedule", name);
     checkFunction("schedule", work);
     options = this.#readCall("schedule", name, options);
     return await this.#shared.callers.own(named({ job: name }, () => schedule(this.#shared, { name, cron, work }, options)));

@@ -91,6 +91,18 @@ test.each(Object.keys(CALL_OPTIONS).filter((method) => USES[method as Method].le
   },
 );
 
+test.each<[string, Use]>([
+  ["startAfter", (store, startAfter) => first(store.scan("", { startAfter }))],
+  ["value", (store, value) => store.lock("name", nothing, { value })],
+  ["value", (store, value) => store.lead("name", nothing, Object.create({ value }) as object)],
+  ["prefix", (store, prefix) => store.jobs({ prefix })],
+  ["prefix", (store, prefix) => store.jobMetrics({ prefix })],
+])("the option %s refuses half an emoji, but not a whole one", async (option, use) => {
+  const store = await open();
+  await use(store, WHOLE);
+  await expect(use(store, HALF)).rejects.toMatchObject({ code: "invalidArgument", outcome: "not-executed", option });
+});
+
 test("toWellFormed reaches a key that was stored with a lone surrogate", async () => {
   const store = await open();
   await store.put(new TextDecoder().decode(new TextEncoder().encode(HALF)), "stored");

@@ -1,6 +1,5 @@
 /** Checks of the positional arguments of the store's methods. Each throws a StoreError with code `invalidArgument`. */
 import type { Method } from "./call-options.js";
-import type { Codec } from "./codec.js";
 import { describeValue, invalid } from "./errors.js";
 import { hasLoneSurrogate, LONE_SURROGATE } from "./lone-surrogates.js";
 
@@ -56,9 +55,4 @@ export function checkTarget(method: Method, target: unknown): void {
 
 export function checkFunction(method: string, work: unknown): void {
   if (typeof work !== "function") throw invalid(`${method} was given ${describeValue(work)} to run: pass a function`);
-}
-
-export function checkCodec(method: string, codec: Partial<Codec<unknown, never>> | null): void {
-  if (typeof codec?.encode !== "function" || typeof codec.decode !== "function")
-    throw invalidArgument(method, "codec", codec, "pass text, bytes, json(), or an object with the methods encode and decode");
 }

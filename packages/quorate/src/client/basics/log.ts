@@ -27,7 +27,7 @@ export interface Log {
   /** For events that are not worth a process warning. Null if the application has passed no logger. */
   readonly logger: Logger | null;
   readonly warn: (message: string, fields?: object) => void;
-  /** Warns once for each `topic`. Misuse that earlier releases accepted is reported this way, so that those programs still run. */
+  /** Warns once for each `topic`. */
   readonly warnOnce: (message: string, topic?: string) => void;
   /** Reports an error of the application's own code that no caller can receive. */
   readonly failure: (message: string, error: unknown, fields: object) => void;
