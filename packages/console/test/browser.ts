@@ -13,9 +13,16 @@ export const chromiumMissing = executablePath === undefined;
 if (chromiumMissing)
   console.warn("Chromium was not found, so the browser tests are skipped. Install it, or set CHROMIUM to its path.");
 
-export function launchChromium(): Promise<Browser> {
+/** Playwright disables the back/forward cache by default, unlike the browsers that people use. */
+export function launchChromium({ cachesPages = false } = {}): Promise<Browser> {
   if (executablePath === undefined) throw new Error("Chromium was not found: install it, or set CHROMIUM to its path");
-  return chromium.launch({ executablePath, args: ["--disable-gpu"] });
+  if (!cachesPages) return chromium.launch({ executablePath, args: ["--disable-gpu"] });
+  // The headless shell has a switch of its own.
+  return chromium.launch({
+    executablePath,
+    args: ["--disable-gpu", "--enable-bfcache"],
+    ignoreDefaultArgs: ["--disable-back-forward-cache"],
+  });
 }
 
 export interface PageOptions {

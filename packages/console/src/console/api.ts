@@ -1,6 +1,6 @@
 /** Calls to the member that served this page. */
 import type { Actions, Queries } from "../../../quorate/src/server/console/wire.js";
-import { type Credentials, needsLogin, session, setToken } from "./session.js";
+import { type Credentials, endSession, needsLogin, session, setToken } from "./session.js";
 
 export type * from "../../../quorate/src/server/console/wire.js";
 
@@ -60,8 +60,7 @@ function renewToken(): Promise<void> {
       if (!(error as Error).message.includes("authentication failed"))
         throw new Error(`cannot log in again: ${(error as Error).message}`);
     }
-    session.credentials = null;
-    setToken(null);
+    endSession();
     needsLogin.value = true;
     throw new LoginNeeded("your login had expired, so nothing was done: try again");
   };

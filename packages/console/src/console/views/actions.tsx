@@ -9,6 +9,7 @@ import {
   type StoreAlarm,
 } from "../api.js";
 import { editable, formatBytes, formatData, toBase64 } from "../format.js";
+import { moveTo } from "../session.js";
 import { consoleAt, setParameters } from "../state.js";
 import { ask } from "./confirm.js";
 
@@ -139,7 +140,7 @@ export function askToControl(state: ClusterState, name: string, action: ProcessA
     destructive: action === "kill",
     async run() {
       await act("process", { action, name });
-      if (next !== null) location.assign(next);
+      if (next !== null) moveTo(next);
       return `${name} ${done}`;
     },
   });

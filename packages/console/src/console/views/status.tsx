@@ -3,6 +3,7 @@ import { Button, Notice } from "../../ui/components.js";
 import type { Finding } from "../diagnosis.js";
 import { sentence, visible } from "../format.js";
 import { shortName } from "../nodes.js";
+import { endSession } from "../session.js";
 import { canAct, cluster, consoleAt, failure, linkTo } from "../state.js";
 import { askToDisarm } from "./actions.js";
 
@@ -59,7 +60,7 @@ export function Disconnected() {
         {others.length > 0 && (
           <div class="row">
             {others.slice(0, MAX_LINKS).map(({ name, url }) => (
-              <a key={name} class="button" href={url}>
+              <a key={name} class="button" href={url} onClick={endSession}>
                 Continue on {shortName(name, 24)}
               </a>
             ))}

@@ -1,0 +1,110 @@
+/** After logging out, no page in the tab's history has a session. Run `npm run build` first. */
+import { join } from "node:path";
+import { freePorts, Processes } from "@quorate/test-support";
+import type { Page } from "playwright-core";
+import { openStore } from "quorate";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { chromiumMissing, launchChromium } from "../browser.js";
+
+const ROOT = { name: "root", password: "secret" };
+
+async function openCluster() {
+  const processes = new Processes();
+  const [folder, ports] = [processes.folder(), await freePorts(6)];
+  const cluster = ["a", "b", "c"].map((name, at) => ({ name, address: `127.0.0.1:${ports[at]}` }));
+  const open = async (at: number) => {
+    const [name = "", listenClient] = [cluster[at]?.name, `127.0.0.1:${ports[3 + at]}`];
+    const options = { name, cluster, listenClient, console: true, auth: { bcryptCost: 4 }, electionTimeoutMs: 500 };
+    const store = await openStore({ ...options, directory: join(folder, name) });
+    onTestFinished(() => store.close());
+    return store;
+  };
+  onTestFinished(() => processes.endAll());
+  const [a, b] = await Promise.all([open(0), open(1), open(2)]);
+  await a.put("secret/plan", "attack at dawn");
+  for (const [path, body] of Object.entries({
+    "user/add": ROOT,
+    "role/add": { name: "root" },
+    "user/grant": { user: "root", role: "root" },
+    enable: {},
+  }))
+    expect(
+      (await fetch(`http://${a.clientAddress}/v3/auth/${path}`, { method: "POST", body: JSON.stringify(body) })).status,
+    ).toBe(200);
+  return { a, urlOfA: `http://${a.clientAddress}/console`, urlOfB: `http://${b.clientAddress}/console`, restartA: () => open(0) };
+}
+
+async function logIn(page: Page): Promise<void> {
+  await page.getByLabel("User name").fill(ROOT.name);
+  await page.getByLabel("Password").fill(ROOT.password);
+  await page.getByRole("button", { name: "Log in", exact: true }).click();
+  await page.getByText("secret/plan").first().waitFor();
+}
+
+async function logOut(page: Page): Promise<void> {
+  await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Log out" }).click()]);
+}
+
+/** Waits until the page shows either the login form or a session. */
+async function expectLoginForm(page: Page): Promise<void> {
+  const logOutButton = page.getByRole("button", { name: "Log out" });
+  await page.getByLabel("User name").or(logOutButton).first().waitFor();
+  expect(await logOutButton.count()).toBe(0);
+  expect(await page.locator("body").textContent()).not.toContain("secret/plan");
+  expect(await page.evaluate(() => Object.keys(sessionStorage).filter((key) => key.startsWith("quorate")))).toEqual([]);
+}
+
+describe.skipIf(chromiumMissing).each([true, false])("with cachesPages: %s, after logging out", (cachesPages) => {
+  async function start() {
+    const [cluster, browser] = await Promise.all([openCluster(), launchChromium({ cachesPages })]);
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage();
+    page.setDefaultTimeout(60_000);
+    await page.addInitScript(() =>
+      addEventListener("pageshow", ({ persisted }) => persisted && sessionStorage.setItem("restored", "1")),
+    );
+    await page.goto(`${cluster.urlOfA}/#keys?prefix=secret/`);
+    await logIn(page);
+    /** A restored page fires no load event, so this waits for the one of its reload. */
+    const goBack = async (): Promise<void> => {
+      await Promise.all([page.waitForEvent("load"), page.evaluate(() => history.back())]);
+      expect(page.url()).toBe(`${cluster.urlOfA}/#keys?prefix=secret/`);
+      expect(await page.evaluate(() => sessionStorage.getItem("restored") !== null), "came from the cache").toBe(cachesPages);
+    };
+    return { ...cluster, page, goBack };
+  }
+
+  test("Back shows the login form", async () => {
+    const { page, urlOfA, goBack } = await start();
+    await page.reload();
+    await page.getByText("secret/plan").first().waitFor();
+    await page.goto(`${urlOfA}/?again#keys?prefix=secret/`);
+    await logIn(page);
+    await logOut(page);
+    await goBack();
+    await expectLoginForm(page);
+  });
+
+  test("a member that the console has moved away from shows the login form, even after a reload", async () => {
+    const { page, a, restartA, goBack } = await start();
+    await expect.poll(() => page.getByText("Served by a").count()).toBe(1);
+    await a.close();
+    await page.getByRole("link", { name: "Continue on b" }).click();
+    await logIn(page);
+    await restartA();
+    await logOut(page);
+    await goBack();
+    await expectLoginForm(page);
+    await page.reload();
+    await expectLoginForm(page);
+  });
+
+  test("a member that the user has left by its address shows the login form", async () => {
+    const { page, urlOfA, urlOfB } = await start();
+    await page.goto(`${urlOfB}/#keys?prefix=secret/`);
+    await logIn(page);
+    await logOut(page);
+    await page.goto(`${urlOfA}/#keys?prefix=secret/`);
+    await expectLoginForm(page);
+  });
+});
