@@ -15,7 +15,7 @@
  * `connect` provides the same API for a remote cluster, and `openServer` runs a server for etcd clients.
  */
 import type { Alarm, RaftNode } from "@quorate/raft";
-import { detached, isRecord } from "@quorate/raft/internal";
+import { detached, emptyContextReady, isRecord } from "@quorate/raft/internal";
 import type { Codec } from "./client/index.js";
 import type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
 import type { Readiness, ServerOptions } from "./server/index.js";
@@ -145,6 +145,7 @@ export function openStore<Value, Input = Value>(
 ): Promise<EmbeddedStore<Value, Input>>;
 export async function openStore(options: StoreOptions<unknown>): Promise<EmbeddedStore<unknown>> {
   const given = snapshotOf(options);
+  await emptyContextReady;
   return detached(async () => (await import("./embedded/index.js")).openStore(given));
 }
 
@@ -166,6 +167,7 @@ export async function openStore(options: StoreOptions<unknown>): Promise<Embedde
  */
 export async function openServer(options: ServerOptions): Promise<QuorateServer> {
   const given = snapshotOf(options);
+  await emptyContextReady;
   return detached(async () => (await import("./server/index.js")).openServer(given));
 }
 

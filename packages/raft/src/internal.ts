@@ -26,7 +26,7 @@ export { checkLeaderless, finishRecovery, planRecoveryInPlace, prepareRecovery }
 export { describeEvent, type EventLine, roleWord } from "./platform/log/event-lines.js";
 export { EventLog } from "./platform/log/event-log.js";
 export { RepeatedWarnings } from "./platform/log/repeated-warnings.js";
-export { bound, capture, detached, isOwnScope } from "./platform/process/async-context.js";
+export { bound, capture, detached, emptyContextReady, isOwnScope } from "./platform/process/async-context.js";
 export { timersStayFrozen, waitInRealTime } from "./platform/process/fake-timers.js";
 export { freeBuffer } from "./platform/process/free-buffer.js";
 export { startWorker } from "./platform/process/start-worker.js";

@@ -3,7 +3,7 @@ import { ControlSocket } from "./platform/control/control-socket.js";
 import { hostTarget, nodeTarget } from "./platform/control/targets.js";
 import { createClock, createDisk, createRandom, createTransport, locateFile } from "./platform/index.js";
 import { logHost, logNode, warnThrough, writerOf } from "./platform/log/logger.js";
-import { detached } from "./platform/process/async-context.js";
+import { detached, emptyContextReady } from "./platform/process/async-context.js";
 import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { HOOKS, wrappedPorts } from "./platform/wrap-ports.js";
@@ -120,8 +120,11 @@ export async function openRaftHost<Machine extends StateMachine>(
 }
 
 /** The sockets and timers that a node creates outlive the request that opens it. */
-function opening<Opened>(open: (opened: (result: Opened) => void, refused: (error: Error) => void) => void): Promise<Opened> {
-  return detached(() => new Promise(open));
+async function opening<Opened>(
+  open: (opened: (result: Opened) => void, refused: (error: Error) => void) => void,
+): Promise<Opened> {
+  await emptyContextReady;
+  return await detached(() => new Promise(open));
 }
 
 function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, extras: OpenExtras, socket: ControlSocket): Ports {

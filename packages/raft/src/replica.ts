@@ -15,7 +15,7 @@ import {
   retryingLookup,
 } from "./platform/index.js";
 import { logNode, writerOf } from "./platform/log/logger.js";
-import { detached } from "./platform/process/async-context.js";
+import { detached, emptyContextReady } from "./platform/process/async-context.js";
 import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { createProber } from "./platform/tcp/create-transport.js";
@@ -108,15 +108,17 @@ export async function openReplica<Machine extends StateMachine>(
   given: ReplicaOptions<Machine>,
   extras: ReplicaExtras = {},
 ): Promise<Replica<Machine>> {
-  return await detached(() => open(given, readOptions("openReplica", { ...HOOKS, log: FUNCTION }, extras)));
+  // The transport may be created much later, so its credentials are checked now too.
+  const options = validateReplicaOptions(given);
+  const hooks = readOptions("openReplica", { ...HOOKS, log: FUNCTION }, extras);
+  await emptyContextReady;
+  return await detached(() => open(options, hooks));
 }
 
 async function open<Machine extends StateMachine>(
-  given: ReplicaOptions<Machine>,
+  options: ReplicaOptions<Machine>,
   extras: ReplicaExtras,
 ): Promise<Replica<Machine>> {
-  // The transport may be created much later, so its credentials are checked now too.
-  const options = validateReplicaOptions(given);
   const write = writerOf(options.logger);
   const log = extras.log ?? (write === null ? warnOfProblems : (level, message) => write(level, {}, message));
   const settings = checkReplicaOptions(options, defaultReplicaName());

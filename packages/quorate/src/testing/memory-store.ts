@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A store for unit tests: the real client and member in memory, on a clock that the test advances. */
-import { detached, numberFrom, TIME } from "@quorate/raft/internal";
+import { detached, emptyContextReady, numberFrom, TIME } from "@quorate/raft/internal";
 import { readStoreOptions, STORE_OPTIONS } from "../client/basics/call-options.js";
 import type { MessageLogger } from "../client/basics/log.js";
 import {
@@ -95,6 +95,7 @@ export async function openMemoryStore(given?: MemoryStoreOptions<unknown>): Prom
   const options = readStoreOptions("openMemoryStore", RULES, given);
   const { now = Date.now(), codec = text, drainTimeoutMs, runWaitMs = DEFAULT_RUN_WAIT_MS } = options;
   const start = new Date(now).getTime();
+  await emptyContextReady;
   const log = logOf(options.logger);
   const clock = new TestClock(start, new JobRuns(runWaitMs, log.warn));
   const member = await detached(() => MemoryMember.open(clock, log.warn));

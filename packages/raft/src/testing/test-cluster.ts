@@ -5,7 +5,7 @@ import type { MessageType } from "../core/message.js";
 import type { Entry } from "../core/types.js";
 import { checkStartTime, MAX_TIME } from "../machine/testing/clock.js";
 import { checkInteger } from "../machine/versioned/options.js";
-import { detached } from "../platform/process/async-context.js";
+import { detached, emptyContextReady } from "../platform/process/async-context.js";
 import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.js";
 import { checkFactory } from "../runtime/api/machine-factory.js";
 import { readOption, SWITCH } from "../runtime/api/option-rules.js";
@@ -64,6 +64,7 @@ export async function createTestCluster<Machine extends StateMachine>(
   const misplaced = OPTION_NAMES.find((name) => Object(options)[name] !== undefined);
   if (misplaced !== undefined) throw invalid(`createTestCluster has no option ${misplaced}: pass it in nodeOptions`);
   checkOptionNames("createTestCluster", options, ["nodes", "seed", "now", "failOnError", "nodeOptions"]);
+  await emptyContextReady;
   const cluster = new ScriptedCluster(stateMachine, options);
   try {
     await cluster.start();

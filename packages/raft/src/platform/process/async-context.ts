@@ -4,6 +4,7 @@
  * it calls for one caller is bound to that caller's.
  */
 import { AsyncResource } from "node:async_hooks";
+import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { overriding } from "../../runtime/overriding.js";
 import type { AsyncContexts, Clock } from "../../runtime/ports.js";
 
@@ -21,12 +22,30 @@ export function isOwnScope(resource: object): boolean {
   return OWN_SCOPE in resource;
 }
 
-/** It is created with the module and not with a node, because applications often open their node during the first request. */
-const LOADING = new Scope("QuorateBackground");
+/** The scope of all background work. Until `emptyContextReady` has resolved, it has the context that has loaded this module. */
+let background: AsyncResource = createScope();
+
+/**
+ * An application may load the package during a request, and no API clears every `AsyncLocalStorage`. But a port that arrives in a
+ * message is created by the runtime, not by a caller, so its own messages have no context. That takes a turn of the event loop.
+ */
+export const emptyContextReady = new Promise<void>((resolve) => {
+  const [outer, inner] = [new MessageChannel(), new MessageChannel()];
+  outer.port1.once("message", (port: MessagePort) => {
+    port.once("message", () => {
+      background = createScope();
+      port.close();
+      outer.port1.close();
+      resolve();
+    });
+  });
+  outer.port2.postMessage(inner.port1, [inner.port1]);
+  inner.port2.postMessage(null);
+});
 
 /** Each call gets a scope of its own. Before Node.js 24, `enterWith` stores its value on the resource, where all later calls would see it. */
 export function detached<Result>(body: () => Result): Result {
-  return LOADING.runInAsyncScope(createScope).runInAsyncScope(body);
+  return background.runInAsyncScope(createScope).runInAsyncScope(body);
 }
 
 function createScope(): AsyncResource {
