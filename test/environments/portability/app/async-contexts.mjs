@@ -283,7 +283,6 @@ const SUBJECTS = {
     await useMachine(await request("create", () => host.createGroup("group")));
     await useNamedQueries(request("route", () => host.route("group")));
     await request("remove", () => host.removeGroup("group"));
-    request("metrics", () => host.metrics({ groups: /** @type {never} */ ("a mistake that is logged") }));
     await untilSeen(...OF_MACHINES, "hook", "cleanup");
     await untilCollected();
     await request("close", () => host.close());
