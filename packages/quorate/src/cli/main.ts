@@ -177,7 +177,6 @@ const actions: Actions = {
     const { simulateCommand } = await import("./simulate/simulate.js");
     return await simulateCommand(settings, {
       print: printLine,
-      warn: (message) => void errors.write(`quorate: warning: ${message}\n`),
       redraw: process.stdout.isTTY ? redrawLine : null,
       stopRequested,
     });

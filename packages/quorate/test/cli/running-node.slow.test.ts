@@ -63,7 +63,10 @@ test("a node is inspected and backed up, with and without a quorum", async () =>
   });
   expect(await run("backup a --keep 1 hourly")).toMatch(/^0 hourly-.*intact/);
   expect(await run("backup --data a --keep 1 hourly")).toMatch(/^0 .*\ndeleted: hourly-/);
-  expect(await run("backup a --uncommitted warned")).toMatch(/^0 .*--uncommitted is ignored/s);
+  for (const command of ["backup a", "backup --data a", "export 127.0.0.1:1"])
+    expect(await run(`${command} --uncommitted refused`)).toMatch(
+      /^2 .*--uncommitted is only for the directory of a stopped node/,
+    );
   for (const command of ["get k --data a", "jobs --data a", "console --data a", "export a file"])
     expect(await run(command)).toMatch(/^1 .*runs a custom state machine/);
   expect(await run("status --data a --group g")).toMatch(/^2 .*not a host/);

@@ -90,12 +90,12 @@ it.each(["seats", "registers"])("replays the plan of a custom workload named %s 
   }
 });
 
-it("replays a plan that does not name its workload, and warns that the workload was assumed", async () => {
+it("gives no verdict if a plan that does not name its workload passes with the default", async () => {
   const file = join(folder, "old.plan.json");
   writeFileSync(file, JSON.stringify(drawPlan(1, { nodes: 1, stormMicros: 1_000_000 })));
   const assumed = await simulate("--replay", file);
-  expect(assumed.code).toBe(0);
-  expect(assumed.errors).toMatch(/warning: .* does not name its workload, so this result holds only for registers/);
+  expect(assumed.code).toBe(2);
+  expect(assumed.errors).toMatch(/does not name its workload, and passes with registers/);
   expect((await simulate("--replay", file, "--workload", writeWorkload("seats"))).code).toBe(1);
 });
 

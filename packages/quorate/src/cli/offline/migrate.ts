@@ -1,6 +1,6 @@
 /** Runs `import` and `export`. */
 import { rm } from "node:fs/promises";
-import { type DirectoryBackup, importDirectory, loadBackup, loadDirectory, writeBackupFile } from "@quorate/raft";
+import { importDirectory, loadBackup, loadDirectory, writeBackupFile } from "@quorate/raft";
 import { checkName, hexadecimal, incarnationText } from "@quorate/raft/internal";
 import { etcdSnapshotChunks } from "../../api/maintenance/etcd-snapshot.js";
 import { availableMemory, type MemoryPlan, planMemory } from "../../server/memory/plan.js";
@@ -107,22 +107,17 @@ interface Exported {
   readonly bytes: number;
   /** Null if a server did the conversion. */
   readonly contents: StoreContents | null;
-  readonly leftOut?: DirectoryBackup["leftOut"];
 }
 
 export async function exportSnapshot(command: ExportCommand, host: OfflineHost): Promise<ExitCode> {
   const { file } = command;
   refuseExisting(file);
-  const { bytes, contents, leftOut = null } = await withProgress(host, (progress) => exportFrom(command, progress));
-  if (leftOut !== null)
-    host.warn(
-      `the log from entry ${leftOut.first} to ${leftOut.last} is not known to be committed and was not exported, although it may contain acknowledged writes: export from a running server, or add --uncommitted`,
-    );
+  const { bytes, contents } = await withProgress(host, (progress) => exportFrom(command, progress));
   const lines = [
     `${file}: an etcd snapshot of ${bytes} bytes${contents === null ? "" : `: ${contentsText(contents)}`}`,
     "restore it for each member of the etcd cluster with etcdutl snapshot restore (etcd 3.4: etcdctl snapshot restore)",
   ];
-  report(host, command, lines, { file, bytes, ...contents, leftOut });
+  report(host, command, lines, { file, bytes, ...contents });
   return 0;
 }
 
@@ -137,7 +132,11 @@ async function exportFrom(command: ExportCommand, progress: ProgressDisplay): Pr
   if (await holdsCustomMachine(source)) throw notTheStore(source, "etcd cannot read it; use quorate backup to copy it");
   if (kind === "directory") {
     const { machine, leftOut } = await loadDirectory(source, newMachine, { uncommitted, onProgress: progress.onProgress });
-    return { ...(await convert(machine, file, progress)), leftOut };
+    if (leftOut !== null)
+      throw new CommandFailure(
+        `the log from entry ${leftOut.first} to ${leftOut.last} is not known to be committed, but may contain acknowledged writes: export from a running server, or add --uncommitted. To omit those entries, export a backup of the directory`,
+      );
+    return await convert(machine, file, progress);
   }
   return await convert(await loadBackup(source, newMachine, progress.options), file, progress);
 }

@@ -80,10 +80,14 @@ async function perform(command: OfflineCommand, host: OfflineHost): Promise<Exit
 }
 
 /** The files of a running member cannot be read, so a source directory that has one is treated as with `--data`. */
-async function attachedIfLive<Reading extends Source>(command: Reading): Promise<Reading> {
+async function attachedIfLive<Reading extends Source & { readonly local?: true }>(command: Reading): Promise<Reading> {
   const { source } = command;
-  if (isServer(command) || !((await hasLiveSocket(source)) || (await hasLiveNode(source)))) return command;
-  return { ...command, endpoints: [source], directory: source };
+  const isLive = !isServer(command) && ((await hasLiveSocket(source)) || (await hasLiveNode(source)));
+  if (command.uncommitted && command.local !== true && (isLive || isServer(command)))
+    throw usage(
+      `--uncommitted is only for the directory of a stopped node, but ${source} is a running member: remove it, or use quorate backup --local`,
+    );
+  return isLive ? { ...command, endpoints: [source], directory: source } : command;
 }
 
 async function inspect(
@@ -141,8 +145,6 @@ function backUpServer(source: Command<"backup">, file: string, host: OfflineHost
 
 async function backUp(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
   const { source, keep, group } = command;
-  if (command.uncommitted && command.local !== true && command.directory !== undefined)
-    host.warn(`--uncommitted is ignored, because a member is running in ${source}: pass --local instead`);
   const uncommitted = command.uncommitted || command.local === true;
   const file = keep === undefined ? command.file : await nextInSeries(command.file, group);
   // This comes first, because those files may occupy the space that the backup needs.
@@ -150,6 +152,10 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
   const { leftOut, warning, ...backup } = isServer(command)
     ? { ...(await backUpServer(command, file, host)), leftOut: undefined, warning: undefined }
     : await withProgress(host, ({ onProgress }) => backUpDirectory(source, file, { uncommitted, group, onProgress }));
+  if (warning !== undefined && keep !== undefined) {
+    rmSync(file);
+    throw new CommandFailure(`${warning}. A stale backup must not displace complete ones, so remove --keep to take it anyway`);
+  }
   if (warning !== undefined) host.warn(warning);
   const lines = [summaryLine(file, backup)];
   if (leftOut)

@@ -28,8 +28,6 @@ import { DEFAULT_WORKLOAD, loadWorkload, workloadOfPlan } from "./workloads.js";
 
 export interface SimulateTerminal {
   readonly print: (line: string) => void;
-  /** Writes to standard error. */
-  readonly warn: (message: string) => void;
   /** Overwrites the current line. Null if the output is not a terminal, in which case progress is printed periodically. */
   readonly redraw: ((line: string) => void) | null;
   readonly stopRequested: Promise<string>;
@@ -205,14 +203,14 @@ function writeTrace(plan: Plan, { out }: SimulateSettings, workload: Workload<ne
   return file;
 }
 
-async function replay(file: string, settings: SimulateSettings, { print, warn }: SimulateTerminal): Promise<Simulated> {
+async function replay(file: string, settings: SimulateSettings, { print }: SimulateTerminal): Promise<Simulated> {
   const plan = readPlan(file);
   const workload = await workloadOfPlan(file, plan, settings.workload);
   const outcome = runPlan(plan, workload);
   if (!(outcome instanceof Finding)) {
     if (plan.workload === undefined && settings.workload === null)
-      warn(
-        `${file} does not name its workload, so this result holds only for ${workload.name}: if the plan failed with another workload, pass that with --workload`,
+      throw usage(
+        `${file} does not name its workload, and passes with ${workload.name}: pass the workload with which it failed as --workload`,
       );
     const run = `${outcome.events} events, event hash ${outcome.hash.toString(16)}`;
     print(`nothing is wrong with the plan in ${file} and the workload ${workload.name}: ${run}`);

@@ -12,6 +12,9 @@ const METHODS = ["apply", "snapshot", "restore"] as const;
 
 const REASON = "the node creates a new instance at each start and for each snapshot that it receives";
 
+export const INSTANCE_IN_USE =
+  "the function stateMachine returned an instance that is already in use, so two states would be mixed: return a new instance from every call, as in () => new Counter(), and access the state through node.read";
+
 export function checkFactory(given: unknown): void {
   if (typeof given === "function") {
     if (isClass(given))

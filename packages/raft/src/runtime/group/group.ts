@@ -170,7 +170,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.mayReturn = number !== GROUP || hostProcess.options.discovered !== undefined;
     this.newMachine = () => {
       const machine = checkEntryLimit(createMachine(newMachine), hostProcess.options.maxEntryBytes);
-      this.hazards.noteMachine(machine);
+      this.loader.claim(machine);
       return machine;
     };
     this.newRaft = newRaft ?? ((start) => new Raft(start));

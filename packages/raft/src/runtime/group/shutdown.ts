@@ -14,7 +14,6 @@ import type { ErrorDetail } from "./outcomes.js";
 import type { RequestTarget } from "./requests.js";
 import type { StartedGroup } from "./start-group.js";
 import type { StateLoader } from "./state-loader.js";
-import type { Hazards } from "./status/hazards.js";
 import type { Health } from "./status/health.js";
 import type { NodeStorage } from "./storage.js";
 
@@ -35,14 +34,13 @@ interface Stop {
 
 export interface DirectoryUser extends Pick<GroupContext, "number" | "warning"> {
   readonly hostProcess: { giveUpDirectory(group: Pick<GroupContext, "number">, done: () => void): void };
-  readonly loader: Pick<StateLoader<StateMachine>, "close">;
+  readonly loader: Pick<StateLoader<StateMachine>, "close" | "releaseClaims">;
   readonly storage: NodeStorage | null;
 }
 
 interface StoppingGroup extends DirectoryUser, RequestTarget, Pick<GroupContext, "mayReturn" | "publish"> {
   readonly hostProcess: DirectoryUser["hostProcess"] & { end(group: Pick<GroupContext, "number">, done: () => void): void };
   readonly events: EventStream;
-  readonly hazards: Hazards;
   readonly health: Health;
   readonly onTurn: (() => void) | null;
   readonly onFailure: ((reason: string) => void) | null;
@@ -190,7 +188,7 @@ export class Shutdown {
       this.#lifecycle.transition("stopped");
     };
     const started = group.running;
-    group.hazards.stop();
+    group.loader.releaseClaims();
     group.onTurn?.();
     if (started !== null) stopCore(started, code !== "failed");
     group.timers.stop();

@@ -6,6 +6,8 @@ import type { Configuration } from "../../core/membership/configuration.js";
 import { decodeConfiguration } from "../../core/membership/configuration-codec.js";
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { RaftStart } from "../../core/start.js";
+import { invalid } from "../api/given-options.js";
+import { INSTANCE_IN_USE } from "../api/machine-factory.js";
 import type { DurableStorage, StateMachine } from "../api/state-machine.js";
 import { GROUP, type RecoveredGroup } from "../log/group-log.js";
 import { REMEDY, REMEDY_ALONE, REMEDY_GROUP } from "../log/remedy.js";
@@ -31,11 +33,20 @@ export interface LoadedState<Machine> {
   readonly owner: CheckpointOwner | null;
 }
 
-type Context<Machine> = Pick<GroupContext<Machine>, "clock" | "founding" | "hostProcess" | "newMachine" | "number" | "options">;
+type Context<Machine> = Pick<GroupContext<Machine>, "clock" | "founding" | "hostProcess" | "newMachine" | "number" | "options"> &
+  User;
+
+interface User {
+  readonly running: { readonly runner: { readonly machine: StateMachine } } | null;
+}
+
+/** The group that last got each instance. It is null after a stop, or an instance that the program keeps would keep it in memory. */
+const claims = new WeakMap<StateMachine, { group: User | null }>();
 
 export class StateLoader<Machine extends StateMachine> implements StoredGroup {
   readonly number: number;
   readonly #group: Context<Machine>;
+  readonly #claim: { group: User | null };
   /** The initial state machine, until it is passed to the group. */
   #machine: Machine | null = null;
   #durable: DurableStorage | null = null;
@@ -55,6 +66,20 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
   constructor(group: Context<Machine>) {
     this.number = group.number;
     this.#group = group;
+    this.#claim = { group };
+  }
+
+  /** Throws if another group or node uses this result of the factory. One that it has replaced or released may be recycled. */
+  claim(machine: Machine): void {
+    const user = claims.get(machine)?.group ?? this.#group;
+    // A group that has not started yet is still loading its state into the instance.
+    if (user !== this.#group && (user.running === null || user.running.runner.machine === machine))
+      throw invalid(INSTANCE_IN_USE);
+    claims.set(machine, this.#claim);
+  }
+
+  releaseClaims(): void {
+    this.#claim.group = null;
   }
 
   /** Whether the state machine has been created, and has storage that is not closed. */
@@ -139,6 +164,7 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     const durable = this.#durable;
     this.#durable = null;
     this.#isClosed = true;
+    this.releaseClaims();
     try {
       durable?.close();
     } catch (error) {

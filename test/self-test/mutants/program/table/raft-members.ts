@@ -155,12 +155,21 @@ export const MEMBERS: readonly Mutant[] = [
       find: "options.cluster.length !== 1",
       replace: "options.cluster.length !== 0",
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-takeover.ts", "runtime/machine-factory", [
     {
       id: "MB63",
-      title: "a snapshot is restored into the live state without a warning",
-      find: "user.running.runner.machine !== machine",
-      replace: "user === this.#group",
-      caughtBy: { file: "runtime/machine-factory" },
+      title: "a snapshot is restored into the live state",
+      find: "runner.durable === null && machine === runner.machine",
+      replace: "false",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/state-loader.ts", "runtime/machine-factory", [
+    {
+      id: "MB95",
+      title: "two groups share one state machine",
+      find: "claims.set(machine, this.#claim);",
+      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/process/data-directory.ts", "runtime/strangers", [

@@ -14,6 +14,7 @@
  */
 import type { SnapshotMetadata, SnapshotWriteRequest } from "../../../core/output.js";
 import type { LogPosition } from "../../../core/types.js";
+import { INSTANCE_IN_USE } from "../../api/machine-factory.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { runTask } from "../../task.js";
 import { causeOf } from "../machine/user-code.js";
@@ -151,6 +152,7 @@ function restore(parts: Parts, work: Work, received: Received, ended: () => void
   const early = received.early.finish();
   const machine = early?.machine ?? work.orFail(() => (runner.durable === null ? group.newMachine() : runner.machine), what);
   if (machine === null) return;
+  if (runner.durable === null && machine === runner.machine) return group.fail(what + INSTANCE_IN_USE);
 
   const mayDrop = runner.durable === null && machine.keepDuringRestore !== true;
   let outcome: "undecided" | "installed" | "overtaken" = "undecided";

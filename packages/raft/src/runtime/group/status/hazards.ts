@@ -1,15 +1,12 @@
 /**
- * Warns of mistakes in a program's options that cause no error, but can later lose writes, corrupt the state or cut off members.
- * Earlier releases accepted these options, and some programs are correct with them, so they are not refused.
+ * Warns of options that can later lose writes or cut off members. They become unsafe only through a change in a running cluster,
+ * and stopping the node then would cause the outage that the warning is meant to prevent.
  */
 import type { Executor } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { GROUP } from "../../log/group-log.js";
 import type { GroupContext } from "../context.js";
 import type { StartedGroup } from "../start-group.js";
-
-const INSTANCE_IN_USE =
-  "the function stateMachine returned an instance that is already in use. Reads can return wrong data if a snapshot is restored into that instance, or if several groups or nodes apply commands to it. Return a new instance from every call, as in () => new Counter(), and access the state through node.read";
 
 function joinMissing(name: string): string {
   return `${name} is the only initial member of a cluster that has other voters. If it restarts with an empty data directory, it will bootstrap a second cluster, and the writes that it acknowledges will be lost. To prevent this, always start it with join: true (--join for quorate serve, --initial-cluster-state existing for quorate etcd). The option does not affect its existing data`;
@@ -24,47 +21,18 @@ function holdExceeded(allowed: number): string {
 }
 
 interface Subject extends Pick<GroupContext, "hostProcess" | "leader" | "number" | "options" | "warning"> {
-  readonly running: Pick<StartedGroup<StateMachine>, "raft" | "runner"> | null;
+  readonly running: Pick<StartedGroup<StateMachine>, "raft"> | null;
   readonly executor: Executor | null;
 }
-
-/** Null once the group has stopped. Otherwise an instance that the program keeps would keep the group and its log in memory. */
-interface User {
-  group: Subject | null;
-}
-
-/** The group that last got each in-memory state machine from its factory. */
-const users = new WeakMap<StateMachine, User>();
 
 export class Hazards {
   /** The warnings that have been published, and still apply. */
   warnings: readonly string[] = [];
   readonly #group: Subject;
-  readonly #user: User;
-  #hasReusedInstance = false;
   #holdWarning: string | null = null;
 
   constructor(group: Subject) {
     this.#group = group;
-    this.#user = { group };
-  }
-
-  stop(): void {
-    this.#user.group = null;
-  }
-
-  /**
-   * Notes a result of the factory. The factory is never called just to test it, because a program may keep its latest result.
-   * An on-disk state machine is exempt: the node restores snapshots into the same instance anyway, and its storage names its owner.
-   */
-  noteMachine(machine: StateMachine): void {
-    if (machine.durable != null) return;
-    const user = users.get(machine)?.group;
-    users.set(machine, this.#user);
-    // A group that has not started yet is still loading its state into the instance.
-    if (user == null || (user.running !== null && user.running.runner.machine !== machine)) return;
-    this.#hasReusedInstance = true;
-    this.update();
   }
 
   /** For the groups of a host, which can be created in the middle of a deploy. */
@@ -84,7 +52,6 @@ export class Hazards {
     const hasLeader = this.#group.leader() !== null;
     this.warnings = [
       ...(this.#wouldBootstrapAgain ? [joinMissing(this.#group.options.id)] : []),
-      ...(this.#hasReusedInstance ? [INSTANCE_IN_USE] : []),
       ...(this.#holdWarning === null ? [] : [this.#holdWarning]),
       ...this.#addressWarnings,
     ].filter((warning) => hasLeader || before.includes(warning));
