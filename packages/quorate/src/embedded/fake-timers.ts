@@ -1,4 +1,4 @@
-/** Refuses a test's fake timers, under which a member would never start. */
+/** Refuses a test's fake timers, under which a member would not start, grant locks or expire keys. */
 import { timersStayFrozen } from "@quorate/raft/internal";
 import { invalid } from "../client/index.js";
 
@@ -6,7 +6,15 @@ import { invalid } from "../client/index.js";
 const TIMEOUT_MS = 250;
 
 export async function rejectIfTimersAreFrozen(): Promise<void> {
-  if (!(await timersStayFrozen(TIMEOUT_MS))) return;
+  const start = performance.now();
+  const intervals: NodeJS.Timeout[] = [];
+  const isFrozen = await timersStayFrozen(TIMEOUT_MS, [
+    (callback) => setImmediate(callback),
+    (callback) => intervals.push(setInterval(callback, 1)),
+    (callback) => setTimeout(() => performance.now() > start && callback(), 1),
+  ]);
+  for (const interval of intervals) clearInterval(interval);
+  if (!isFrozen) return;
   throw invalid(
     'openStore cannot start, because the timers are faked and do not advance: in a unit test, use openMemoryStore from "quorate/testing". ' +
       "Otherwise use real timers",

@@ -251,9 +251,22 @@ test("under frozen fake timers openStore suggests the in-memory store, and under
   for (const shared of [false, true])
     await expect(openStore({ directory, shared })).rejects.toThrow('use openMemoryStore from "quorate/testing"');
   vi.useRealTimers();
+  for (const each of ["setTimeout", "setInterval", "setImmediate", "performance"] as const) {
+    vi.useFakeTimers({ toFake: [each] });
+    await expect(openStore({ directory }), each).rejects.toThrow("the timers are faked");
+    vi.useRealTimers();
+  }
   vi.useFakeTimers({ shouldAdvanceTime: true, advanceTimeDelta: 1 });
   await using store = await openStore({ directory });
   expect(await store.increment("n")).toBe(1);
+});
+
+test("a store that is already open works under frozen fake timers", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "quorate-fake-timers-"));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  await using store = await openStore({ directory });
+  vi.useFakeTimers();
+  expect(await store.lock("lock", () => store.increment("n"))).toBe(1);
 });
 
 test("invalid arguments are rejected with a remedy", async () => {

@@ -5,11 +5,9 @@ import { join } from "node:path";
 import { freePorts } from "@quorate/test-support";
 import { afterEach, expect, test, vi } from "vitest";
 import { defineMachine, openRaftHost, openRaftNode, openReplica } from "../../src/index.js";
-import { waitInRealTime } from "../../src/platform/process/fake-timers.js";
 import type { Ports } from "../../src/runtime/index.js";
 
 const counter = defineMachine({ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
-const realSetImmediate = setImmediate;
 const directories: string[] = [];
 
 afterEach(() => {
@@ -24,32 +22,39 @@ async function newOptions() {
   return { id: "a", cluster: [{ name: "a", address }], directory, stateMachine: counter };
 }
 
-test("frozen timers fail the calls of a node, a host and a replica, but not of a node that has its own clock", async () => {
-  const [ofNode, ofHost, ofOwnClock] = [await newOptions(), await newOptions(), await newOptions()];
-  const { directory, cluster } = await newOptions();
-  vi.useFakeTimers();
-  const wrapPorts = (ports: Ports): Ports => ({ ...ports, clock: { ...ports.clock, setImmediate: realSetImmediate } });
-  const working = await openRaftNode(ofOwnClock, { wrapPorts });
-  const [node, host] = [await openRaftNode(ofNode), await openRaftHost(ofHost)];
-  const discover = cluster.map(({ address }) => address);
-  const replica = await openReplica({ directory, discover, expect: 1, insecure: true, stateMachine: counter });
-  const calls = [counter.client(node).add(), host.createGroup("group"), replica.ready];
-  await Promise.all(calls.map((call) => expect(call).rejects.toThrow(/the timers are faked.*createTestMachine/)));
-  expect(await counter.client(working).add()).toBe(1);
-  vi.useRealTimers();
-  await Promise.all([working, node, host, replica].map((each) => each.close()));
-});
+const FAKED = ["setTimeout", "setInterval", "setImmediate", "performance", "Date"] as const;
 
-test("a test may advance the timers itself after it has opened a node", async () => {
-  const options = await newOptions();
-  vi.useFakeTimers();
-  const node = await openRaftNode(options);
-  let count = 0;
-  const added = counter
-    .client(node, { timeoutMs: 3_600_000 })
-    .add()
-    .then((result) => (count = result));
-  while (count === 0) await Promise.race([added, vi.advanceTimersByTimeAsync(1).then(() => waitInRealTime(1))]);
-  expect([count, node.status().failure]).toEqual([1, null]);
-  await node.close({ handOver: false });
+test.each([...FAKED.map((each) => [[each]]), [[...FAKED]]])(
+  "nodes, hosts and replicas work while %j is frozen",
+  async (toFake) => {
+    const [early, one, other, ofHost, { directory, cluster }] = await Promise.all([
+      newOptions(),
+      newOptions(),
+      newOptions(),
+      newOptions(),
+      newOptions(),
+    ]);
+    const openedBefore = await openRaftNode(early);
+    vi.useFakeTimers({ toFake });
+    const pair = [...one.cluster, ...other.cluster.map(({ address }) => ({ name: "b", address }))];
+    const [a, b] = [await openRaftNode({ ...one, cluster: pair }), await openRaftNode({ ...other, id: "b", cluster: pair })];
+    const host = await openRaftHost(ofHost);
+    const discover = cluster.map(({ address }) => address);
+    const replica = await openReplica({ directory, discover, expect: 1, insecure: true, stateMachine: counter });
+    await replica.ready;
+    for (const node of [openedBefore, a, await host.createGroup("group")]) expect(await counter.client(node).add()).toBe(1);
+    await Promise.all([openedBefore, a, b, host, replica].map((each) => each.close()));
+  },
+);
+
+test("a clock that was faked before it could be saved fails the calls, with a remedy", async () => {
+  const calls = (["setImmediate", "setTimer"] as const).map(async (method) => {
+    const wrapPorts = (ports: Ports): Ports => ({ ...ports, clock: { ...ports.clock, [method]: () => ({}) } });
+    const options = await newOptions();
+    const cluster = [...options.cluster, { name: "b", address: `127.0.0.1:${(await freePorts(1))[0]}` }];
+    const node = await openRaftNode({ ...options, cluster }, { wrapPorts });
+    await expect(counter.client(node).add()).rejects.toThrow(/the timers are faked.*createTestMachine/);
+    void node.close();
+  });
+  await Promise.all(calls);
 });

@@ -4,6 +4,7 @@
  *
  * The states cycle: waiting (backoff) -> dialing (connect and handshake) -> open -> waiting.
  */
+
 import type { Socket } from "node:net";
 import { DecodeError, decoding } from "../../core/bytes.js";
 import type { Channel, PeerAddress, PeerHello } from "../../runtime/ports.js";
@@ -15,6 +16,7 @@ import {
   encodeOpening,
   HandshakeReader,
 } from "../../runtime/wire/handshake.js";
+import { clearTimeout, setImmediate, setTimeout } from "../process/fake-timers.js";
 import { HANDSHAKE_CUT, NO_TLS } from "../tls/error-texts.js";
 import type { PeerSecurity } from "../tls/peer-security.js";
 import { connectionErrorText, isRefusal, parseAddress } from "./address.js";
