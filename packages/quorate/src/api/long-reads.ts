@@ -3,6 +3,7 @@
  * than an election timeout would lose its leadership. Reads run one at a time, in order, because each unfinished response holds
  * memory.
  */
+import { setImmediate } from "node:timers";
 import type { Steps } from "../store/index.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 

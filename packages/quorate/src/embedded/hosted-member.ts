@@ -7,6 +7,7 @@ import { invalid, type Log, StoreError } from "../client/index.js";
 import { loadClientPort } from "../server/index.js";
 import { ControlClient } from "./control/client.js";
 import { remoteNode } from "./control/remote-node.js";
+import { rejectIfTimersAreFrozen } from "./fake-timers.js";
 import { type Host, startHost } from "./host.js";
 import { type Member, notStartedError } from "./member.js";
 import { checkMemberOptions } from "./open-member.js";
@@ -26,6 +27,7 @@ export async function openHosted(given: MemberOptions, { shared, thread }: Place
   checkMemberOptions(given);
   if (given.directory === "") throw invalid('directory is "": set it to the data directory of this node, such as "data"');
   if (thread) checkWorkerFile();
+  await rejectIfTimersAreFrozen(thread);
   if (given.localSocket === false)
     throw invalid(
       `localSocket is false, but ${shared ? "shared (which reuse implies)" : "thread"} needs the socket: remove one of them`,

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { defineMachine, loadBackup, openRaftHost, openRaftNode, openReplica, type RaftNode } from "@quorate/raft";
-import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
+import { copyLiveDirectory, freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { NodeClient } from "../../src/cli/calls/node-client.js";
 import { memberCommand } from "../../src/cli/member/member.js";
@@ -204,6 +204,29 @@ async function setUpHosts(letters: string, groups: Record<string, string>) {
   for (const [group, members] of Object.entries(groups)) await create(group, members);
   return { ...setup, host, create };
 }
+
+test("a former member's stale copy of a group does not displace a backup", async () => {
+  const { cwd, host, run } = await setUpHosts("ab", { one: "ab" });
+  expect(await run("backup a --group one --keep 1 hourly")).toMatch(/^0 /);
+  const before = readdirSync(cwd);
+  expect(await run("member remove b --group one --data a")).toMatch(/^0 /);
+  await until(
+    () => host("b").group("one")?.status().voters.includes("b") !== true,
+    () => "b to learn of its removal",
+  );
+  await host("b").close();
+  expect(await run("backup b --group one --keep 1 hourly")).toMatch(/^1 .*former member.*remove --keep/s);
+  expect(readdirSync(cwd)).toEqual(before);
+});
+
+test("the export of a crashed store does not omit writes that may have been acknowledged", async () => {
+  const { cwd, run } = await setUp();
+  const store = await closedAtEnd(openStore({ directory: join(cwd, "live") }));
+  await store.put("key", "value");
+  copyLiveDirectory(join(cwd, "live"), join(cwd, "crashed"));
+  expect(await run("export crashed out.db")).toMatch(/^1 .*may contain acknowledged writes: .*--uncommitted/);
+  expect(await run("export crashed out.db --uncommitted")).toMatch(/^0 .* 1 key, /);
+});
 
 test("without --add, each group moves to the host with the fewest replicas that is up and not yet a member", async () => {
   const { host, run } = await setUpHosts("abcde", { one: "ab", two: "ab", three: "ab", full: "abcd", c1: "c", c2: "c", c3: "c" });

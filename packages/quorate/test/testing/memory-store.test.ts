@@ -266,7 +266,12 @@ test("a store that is already open works under frozen fake timers", async () => 
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   await using store = await openStore({ directory });
   vi.useFakeTimers();
-  expect(await store.lock("lock", () => store.increment("n"))).toBe(1);
+  const counts = await Promise.all([1, 2, 3].map(() => store.lock("lock", () => store.increment("n"))));
+  expect(counts.sort((one, other) => one - other)).toEqual([1, 2, 3]);
+  const watch = store.watch("n");
+  await watch.next();
+  await store.increment("n");
+  expect((await watch.next()).value).toMatchObject({ value: "4" });
 });
 
 test("invalid arguments are rejected with a remedy", async () => {

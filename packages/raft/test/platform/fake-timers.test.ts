@@ -40,7 +40,10 @@ test.each([...FAKED.map((each) => [[each]]), [[...FAKED]]])(
     const [a, b] = [await openRaftNode({ ...one, cluster: pair }), await openRaftNode({ ...other, id: "b", cluster: pair })];
     const host = await openRaftHost(ofHost);
     const discover = cluster.map(({ address }) => address);
-    const replica = await openReplica({ directory, discover, expect: 1, insecure: true, stateMachine: counter });
+    const replica = await openReplica(
+      { directory, discover, expect: 1, insecure: true, stateMachine: counter },
+      { log: () => undefined },
+    );
     await replica.ready;
     for (const node of [openedBefore, a, await host.createGroup("group")]) expect(await counter.client(node).add()).toBe(1);
     await Promise.all([openedBefore, a, b, host, replica].map((each) => each.close()));

@@ -58,7 +58,7 @@ describe("replaced TLS files", () => {
     const credentials = new TlsCredentials({ ...ours.issue("e"), trustedCaFile }, { patienceMs: 0 });
     const before = credentials.options;
     truncateSync(trustedCaFile, 800);
-    expect(await credentials.reloadIfChanged()).toMatch(/^the (peer )?CA file is ".*two\.crt", which is truncated/);
+    expect(await credentials.reloadIfChanged()).toMatch(/^the (peer )?CA file is ".*two\.crt", which has an invalid PEM block/);
     expect(credentials.options).toBe(before);
   });
 

@@ -1,4 +1,5 @@
 /** Frees compacted memory, one step per turn. Resolves when that is done. */
+import { setImmediate } from "node:timers";
 import type { RaftNode } from "@quorate/raft";
 import type { KvMachine } from "../../store/index.js";
 

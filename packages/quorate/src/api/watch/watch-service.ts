@@ -4,6 +4,7 @@
  *
  * Source: etcd's server/etcdserver/api/v3rpc/watch.go, for the order of responses and their messages.
  */
+import { setImmediate } from "node:timers";
 import { Watch } from "../../protocol/gen/watch_pb.js";
 import { withHeader } from "../../protocol/index.js";
 import { WatchHub } from "../../store/index.js";

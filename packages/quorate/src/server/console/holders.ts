@@ -2,6 +2,7 @@
  * Lists locks and leases from this member's own copy. Every lock key is attached to a lease, so locks are found
  * through the lease table, at a cost that does not depend on the number of other keys.
  */
+import { setImmediate } from "node:timers";
 import type { Backend } from "../../api/index.js";
 import { begin } from "../../api/long-reads.js";
 import type { InnerCall } from "../../api/pipeline/inner-call.js";

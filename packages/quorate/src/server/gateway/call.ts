@@ -2,7 +2,9 @@
  * One request to the gateway, as a call of a gRPC method. It uses the gRPC server's budgets and counters, so the limits apply to
  * the sum of both protocols.
  */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { setImmediate } from "node:timers";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { type CallContext, mappedError } from "../../transport/context.js";
 import { type CallCounts, countsOf } from "../../transport/grpc/call-counts.js";

@@ -1,5 +1,7 @@
 /** Writes the responses of one call as JSON, as fast as the client reads them. */
+
 import type { ServerResponse } from "node:http";
+import { setImmediate } from "node:timers";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { bytesOf, type Reply } from "../../transport/grpc/frame.js";
 import type { GrpcError } from "../../transport/grpc/status.js";

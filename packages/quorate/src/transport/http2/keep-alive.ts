@@ -1,4 +1,5 @@
 /** Pings an idle peer, and closes the connection if it does not respond. */
+import { setImmediate } from "node:timers";
 
 export interface KeepAliveOptions {
   /** The peer is pinged after this much silence. */

@@ -2,7 +2,9 @@
  * The output of a connection. Frames are written to one buffer, which goes to the socket once per turn of the event loop, because
  * a write costs more than all frames in it.
  */
+
 import type { Duplex } from "node:stream";
+import { setImmediate } from "node:timers";
 
 /** Buffers have the size of recent output, within these bounds. */
 const MIN_BUFFER_BYTES = 4096;

@@ -2,7 +2,9 @@
  * Sends a connection's data within the peer's flow-control windows. Whatever fits is written at once. The rest is queued on its
  * stream, and queued streams are served round-robin, one frame at a time.
  */
+
 import type { Duplex } from "node:stream";
+import { setImmediate } from "node:timers";
 import {
   DEFAULT_FRAME_BYTES,
   DEFAULT_WINDOW_BYTES,
