@@ -8,7 +8,7 @@ import type { Steps } from "../store/index.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 
 export class LongReads {
-  /** The in-memory store replaces it, because a test may have faked the global function. */
+  /** The in-memory store replaces it with that of its virtual clock. */
   setImmediate = (callback: () => void): void => void setImmediate(callback);
   /** Resolves when all earlier reads are done. */
   #last: Promise<void> = Promise.resolve();

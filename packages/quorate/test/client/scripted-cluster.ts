@@ -80,7 +80,9 @@ class FakeClockCalls extends Calls {
 }
 
 export class ScriptedCluster implements Channel {
-  readonly #watch = new WatchService(() => ({ ...ORIGIN, term: 1 }) as unknown as Backend, new Authority(DEFAULT_AUTH_SETTINGS));
+  readonly #watch = new WatchService(() => ({ ...ORIGIN, term: 1 }) as unknown as Backend, new Authority(DEFAULT_AUTH_SETTINGS), {
+    setImmediate: (callback) => void globalThis.setImmediate(callback),
+  });
   readonly store = new TestStore({ observer: this.#watch.hub });
   readonly calls: Calls;
   readonly context: JobContext;

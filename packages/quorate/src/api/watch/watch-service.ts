@@ -31,7 +31,7 @@ export interface WatchOptions {
   /** Infinity disables periodic progress notifications. */
   readonly progressIntervalMs?: number | undefined;
   readonly maxWatchers?: number;
-  /** Replaces the global function, which a test may have faked. */
+  /** For a member that runs on a virtual clock. */
   readonly setImmediate?: (callback: () => void) => void;
 }
 

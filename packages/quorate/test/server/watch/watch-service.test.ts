@@ -46,7 +46,10 @@ function open(options: WatchOptions = {}): {
   readonly store: TestStore;
   readonly call: () => Call;
 } {
-  const service = new WatchService(() => backend, new Authority(DEFAULT_AUTH_SETTINGS), options);
+  const service = new WatchService(() => backend, new Authority(DEFAULT_AUTH_SETTINGS), {
+    setImmediate: (callback) => setImmediate(callback),
+    ...options,
+  });
   const store = new TestStore({ observer: service.hub });
   store.put({ key: "before" });
   const [route] = service.routes();
