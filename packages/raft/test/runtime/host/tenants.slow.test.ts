@@ -319,9 +319,10 @@ describe("a group that is created during a deploy", () => {
   });
 });
 
-test("a repeated member causes a warning, and removing an absent group has a reason", async () => {
-  const { fleet, warningsOn } = start("abc", 0);
-  await fleet.settled(fleet.api("a").createGroup("g", { members: ["a", "b", "a"] }));
-  expect(warningsOn("a")).toEqual([expect.stringContaining("repeat a name")]);
+test("a repeated member is refused, and removing an absent group has a reason", async () => {
+  const { fleet } = start("abc", 0);
+  await expect(fleet.settled(fleet.api("a").createGroup("h", { members: ["a", "b", "a"] }))).rejects.toThrow(
+    "list each host once",
+  );
   await expect(fleet.settled(fleet.api("a").removeGroup("h"))).rejects.toMatchObject({ reason: "groupNotFound", value: "h" });
 });
