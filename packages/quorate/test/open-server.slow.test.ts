@@ -106,15 +106,11 @@ test.each<[string, Partial<ServerOptions>, string]>([
   ["an address for clients without a port", { listenClient: "localhost" }, 'listenClient is "localhost": write it as host:port'],
   ["a wildcard address without an advertised one", { listenClient: "0.0.0.0:0" }, "set advertiseClient to the URL"],
   ["an address for peers without a port", { listenPeer: "10.0.0.1" }, 'listenPeer is "10.0.0.1": write it as host:port'],
-  [
-    "a misspelled option",
-    { memoryByte: 5 } as object,
-    "openServer has no option memoryByte (it is 5): did you mean memoryBytes?",
-  ],
+  ["a misspelled option", { memoryByte: 5 } as object, "openServer has no option memoryByte: did you mean memoryBytes?"],
   [
     "an option under its command-line name",
     { listenClient: undefined, clientListen: "127.0.0.1:0" } as object,
-    'openServer has no option clientListen (it is "127.0.0.1:0"): did you mean listenClient?',
+    "openServer has no option clientListen: did you mean listenClient?",
   ],
   ["no name", { name: undefined }, 'name is missing: set it to this node\'s name in cluster, such as "a"'],
   ["a number out of range", { electionTimeoutMs: 1 }, "electionTimeoutMs is 1: it must be a whole number from 10"],

@@ -3,9 +3,10 @@
  * Assembles a server: a Raft node with the key-value store as its state machine, the services, and the client port. The client
  * port is bound first, so a server whose port is taken fails without writing anything to disk.
  */
+
 import type { Server } from "node:http";
 import type { Alarm, OpenExtras, RaftNode, ReplicaExtras } from "@quorate/raft";
-import type { HostAndPort } from "@quorate/raft/internal";
+import type { HostAndPort, NUMERIC_OPTIONS } from "@quorate/raft/internal";
 import {
   type AutoCompaction,
   Backend,
@@ -96,6 +97,8 @@ export interface ServerExtras extends OpenExtras {
   readonly discoveryLog?: ReplicaExtras["log"];
   /** Interceptors for every gRPC method and HTTP route, in addition to the built-in ones. */
   readonly interceptors?: readonly Interceptor[];
+  /** Lets a test lower the node's limits that a server has no option for. */
+  readonly limits?: Partial<Record<keyof typeof NUMERIC_OPTIONS, number>>;
   /** Lets the console control the processes of `quorate dev`. */
   readonly processes?: ProcessControl;
 }
@@ -281,7 +284,10 @@ async function openMember(setup: Setup, { services, leaders, metrics, consoles, 
   const log = extras.discoveryLog ?? ((level, message) => void (level !== "info" && warn(message)));
   try {
     return await (discover === undefined
-      ? openStaticMember(common, { onHazard, wrapPorts, keepsNoBuffers, ...(clusterId !== undefined && { clusterId }) })
+      ? openStaticMember(
+          { ...common, ...extras.limits },
+          { onHazard, wrapPorts, keepsNoBuffers, ...(clusterId !== undefined && { clusterId }) },
+        )
       : openDiscoveredMember({ ...common, discover }, { wrapPorts, keepsNoBuffers, log }));
   } catch (error) {
     await port?.stop(0);

@@ -106,8 +106,8 @@ test("without free descriptors, a command fails, and works again afterwards", as
 
 test("a node that opens without a descriptor for its socket listens once there is one", async () => {
   const directory = processes.folder();
-  // The warning about the option comes just before the socket is created.
-  const extras = `localSocket: 1, logger: { info() {}, error() {}, warn: (text) => text.startsWith("localSocket") && starve() }`;
+  // The node asks which kind of logger it has just before it creates the socket.
+  const extras = "logger: new Proxy({ info() {}, warn() {}, error() {} }, { has: () => (starve(), false) })";
   const child = await start(directory, { setup: "ulimit -n 256", extras });
   await tell(child, "relieve(), add()");
   await until(

@@ -12,7 +12,6 @@ import { type Call_Method, Session } from "../../src/protocol/gen/session_pb.js"
 import { encodePutRequest, putRequest, rangeRequest } from "../../src/protocol/index.js";
 import { decode, encode, pathOf } from "../../src/protocol/rpc.js";
 import { decodeCallResults, decodeSessionWrite, encodeCallResults, encodeSessionWrite } from "../../src/protocol/session.js";
-import type { ServerOptions } from "../../src/server/index.js";
 import { openSingle } from "../server/single.js";
 
 type Fault = (send: () => Promise<Uint8Array>, request: Uint8Array) => Promise<Uint8Array>;
@@ -25,8 +24,8 @@ const loseResponse: Fault = async (send) => {
 const unimplemented: Fault = () => Promise.reject(new RefusedCall(CallCode.UNIMPLEMENTED, "unknown service"));
 
 /** A server behind a channel that applies one of `faults` to each of the next session writes. */
-async function setUp(options: Partial<ServerOptions & RaftNodeOptions> = {}) {
-  const { server, close } = await openSingle(true, options);
+async function setUp(limits: Partial<RaftNodeOptions> = {}) {
+  const { server, close } = await openSingle(true, {}, { limits });
   onTestFinished(close);
   const direct = new LocalChannel(server.routes);
   const faults: Fault[] = [];

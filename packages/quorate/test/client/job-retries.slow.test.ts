@@ -210,12 +210,8 @@ describe("retries", () => {
   });
 
   test.each<ScheduleOptions>([{ retries: -1 }, { retries: "three" as never }, { retryDelayMs: 0.5 }, { runTimeoutMs: 0 }])(
-    "%j is ignored with a warning",
-    async (options) => {
-      await start(fail, options);
-      await until(2 * HOUR - 1);
-      expect([calls.length, messages()[0]]).toEqual([1, expect.stringContaining(`job "job": ${Object.keys(options)[0]} is`)]);
-    },
+    "%j is refused",
+    (options) => expect(start(fail, options)).rejects.toThrow(`${Object.keys(options)[0]} is`),
   );
 });
 

@@ -152,18 +152,15 @@ test("a token function is called again when its token is rejected", async () => 
   await expect(timeOut((options) => store.get("a", options))).rejects.toThrow(/^the token is not valid in a header/);
 });
 
-// Earlier releases ignored this key in an application's configuration.
 test.each([
   ["app:hunter2", /auth is not an object/],
-  [{ username: "app", password: "hunter2" }, /auth\.user is missing/],
-  [{ user: "app", pass: "hunter2" }, /auth\.password is missing/],
+  [{ username: "app", password: "hunter2" }, /no option username.* user\b/],
+  [{ user: "app", pass: "hunter2" }, /no option pass.* password/],
   [{ user: "app", password: "hunter2", token: "hunter2" }, /both a token and/],
-])("connect warns about the auth option %j without showing the secret", async (auth, message) => {
-  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-  onTestFinished(() => warn.mockRestore());
-  await connect({ endpoints: "127.0.0.1:1", auth: auth as never }).close();
-  expect(warn.mock.calls).toEqual([[expect.stringMatching(message), "QuorateWarning"]]);
-  expect(JSON.stringify(warn.mock.calls)).not.toContain("hunter2");
+])("connect refuses the auth option %j without showing the secret", (auth, message) => {
+  const call = (): unknown => connect({ endpoints: "127.0.0.1:1", auth: auth as never });
+  expect(call).toThrow(message);
+  expect(call).not.toThrow(/hunter2/);
 });
 
 test("connect rejects credentials in an endpoint without showing them", () => {

@@ -9,7 +9,6 @@ import { range } from "../../src/client/data/kv.js";
 import type { Channel } from "../../src/client/transport/channel.js";
 import { Lease } from "../../src/protocol/gen/lease_pb.js";
 import { BACKENDS, type Backend } from "./backends.js";
-import { collectWarnings } from "./warnings.js";
 
 describe.each(BACKENDS)("%s", (_, openBackend) => {
   let backend: Backend;
@@ -278,10 +277,10 @@ describe.each(BACKENDS)("%s", (_, openBackend) => {
     expect([0n, id]).not.toContain(await leaseOf("session 3"));
   });
 
-  test("an invalid ttlMs or limit is ignored with a warning, as in earlier releases", async () => {
+  test("an invalid ttlMs or limit is refused", async () => {
     const { store } = backend;
-    collectWarnings();
-    await store.put("lenient/a", "1", { ttlMs: -1 });
-    expect(await store.list("lenient/", { limit: -1 })).toHaveLength(1);
+    await expect(store.put("refused/a", "1", { ttlMs: -1 })).rejects.toThrow("ttlMs is -1");
+    await expect(store.list("refused/", { limit: -1 })).rejects.toThrow("limit is -1");
+    expect(await store.list("refused/")).toEqual([]);
   });
 });

@@ -206,9 +206,13 @@ describe("a shared directory", () => {
 });
 
 test.each<[object, string]>([
-  [{ shared: "true" }, "shared is 'true': it must be true or false"],
+  [{ shared: "/mnt" }, 'shared is "/mnt": it must be true or false'],
   [
-    { thread: true, autoCompaction: { mode: "periodic", periodMs: 1000, onCompact: () => "" } },
+    {
+      thread: true,
+      listenClient: "127.0.0.1:0",
+      clientTls: { certFile: "a.crt", keyFile: "a.key", policy: { judge: () => null } },
+    },
     "the worker could not be started",
   ],
   [{ thread: true, directory: "" }, 'directory is ""'],
@@ -238,32 +242,13 @@ test("options that are getters of a class are not lost", async () => {
   await expect(openServer(Object.assign(inherited, own, { directory: processes.folder() }))).rejects.toThrow("missing.");
 });
 
-test.each([{}, { thread: true }])("an application's whole configuration can be passed, with %o", async (placement) => {
-  const logger = recordingLogger();
-  const own: object = { metrics: { port: 9090 }, shared: "/mnt", discovery: "consul", secrets: "hidden", pool: { query() {} } };
-  await (await openStore({ ...own, ...SMALL, ...placement, directory: processes.folder(), logger })).close();
-  expect(logger.lines.slice(0, 4).map(({ message }) => message)).toEqual([
-    "metrics is [Object]: it must be true or false, so it is ignored",
-    "shared is '/mnt': it must be true or false, so it is ignored",
-    'openStore has no option discovery (it is "consul"): did you mean discover? If not, remove it',
-    "openStore has no option secrets: did you mean secret? If not, remove it",
-  ]);
-});
-
-test("warnings go to the logger, and a broken logger only causes warnings", async () => {
+test("a broken logger only causes warnings", async () => {
   const warnings = collectWarnings();
   const logger = recordingLogger();
-  await (await openStore({ ...SMALL, directory: processes.folder(), name: "b", logger })).close();
-  expect(logger.lines[0]).toMatchObject({ level: "warn", message: expect.stringContaining("CLUSTER OF ITS OWN") });
-  expect(warnings).toEqual([]);
-
-  await (await openStore({ ...SMALL, directory: processes.folder(), logger: "debug" as never })).close();
-  expect(warnings).toEqual([expect.stringContaining("logger is 'debug', so it is ignored")]);
-
   const info = (): never => {
     throw new Error("disk full");
   };
   await using store = await openStore({ ...SMALL, directory: processes.folder(), logger: { ...logger, info } });
   expect(await store.put("a", "1")).toBeGreaterThan(0);
-  expect(warnings[1]).toContain("the logger threw Error: disk full");
+  expect(warnings[0]).toContain("the logger threw Error: disk full");
 });

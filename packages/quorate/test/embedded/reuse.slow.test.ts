@@ -138,7 +138,7 @@ describe("reuse", () => {
 test("options are compared by content, and a cyclic one is tolerated", () => {
   const cyclic: Record<string, unknown> = {};
   cyclic["self"] = cyclic;
-  const first = digestsOf({ peerTls: { cert: "a", key: "b" }, discover: () => [], gateway: cyclic, unknown: 1 });
+  const first = digestsOf({ peerTls: { cert: "a", key: "b" }, discover: () => [], gateway: cyclic, unset: undefined });
   const second = { discover: () => ["a:1"], gateway: cyclic, peerTls: { key: "b", cert: "a" } };
   expect(describeDifference(first, digestsOf(second))).toBeNull();
   expect(describeDifference(first, digestsOf({ ...second, peerTls: { key: "c", cert: "a" } }))).toBe("peerTls");

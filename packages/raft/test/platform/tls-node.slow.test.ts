@@ -124,7 +124,7 @@ describe("unusable TLS files", () => {
     const [good, other] = [ours.issue("good"), ours.issue("other")];
     const junk = join(folder.path, "junk.pem");
     writeFileSync(junk, "nothing of the kind");
-    expect(await refusal("a.crt")).toMatch(/^tls was given "a\.crt": it needs at least \{ certFile/);
+    expect(await refusal("a.crt")).toMatch(/^tls is "a\.crt": it must be an object such as \{ certFile/);
     expect(await refusal({ certFile: good.certFile, keyFile: good.keyFile })).toBe(
       "tls.trustedCaFile is missing: set it to the PEM file with the certificate of the CA that signs all members' certificates",
     );

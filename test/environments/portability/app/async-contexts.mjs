@@ -219,8 +219,11 @@ async function useStore(store) {
   watching.abort();
   await watched;
   await request("put", () => store.put("mirrored/key", "value"));
-  for (let count = 0; count < 2; count += 1)
-    await request("schedule", () => store.schedule("job", "0 0 29 2 *", () => see("job")));
+  const job = () => {
+    see("job");
+    throw new Error("a failure that is logged");
+  };
+  await request("schedule", () => store.schedule("job", "0 0 29 2 *", job));
   await request("runJob", () => store.runJob("job"));
   await untilSeen("lock", "semaphore", "once", "transact", "lead", "schema", "onBadValue", "job", "logger");
 }
