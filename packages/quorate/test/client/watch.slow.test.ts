@@ -181,21 +181,15 @@ describe.each(BACKENDS)("%s", (_, openBackend) => {
     await Promise.all([slow.return(), quick.return()]);
   });
 
-  test("`after` may be a string, and -1 means from now on", async () => {
+  test("`after` may be a string, but not negative", async () => {
     const after = await store.put("eight", "1");
     await store.put("eight", "2");
     const saved = store.watch("eight", { after: String(after) as never });
     expect(await take(saved, 1)).toEqual(["eight=2"]);
-    collectWarnings();
-    const fromNow = store.watch("eight", { after: -1 });
-    let first: string | undefined;
-    const next = take(fromNow, 1).then((taken) => {
-      [first] = taken;
-    });
-    while (first === undefined) await store.put("eight", "3");
-    await next;
-    expect(first).toBe("eight=3");
-    await Promise.all([saved.return(), fromNow.return()]);
+    await saved.return();
+    await expect(store.watch("eight", { after: -1 }).next()).rejects.toThrow(
+      "after is -1: it must be a whole number of at least 0",
+    );
   });
 
   test("a mirror starts with the current keys, and never shows part of a transaction", async () => {

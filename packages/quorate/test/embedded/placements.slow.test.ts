@@ -208,11 +208,7 @@ describe("a shared directory", () => {
 test.each<[object, string]>([
   [{ shared: "/mnt" }, 'shared is "/mnt": it must be true or false'],
   [
-    {
-      thread: true,
-      listenClient: "127.0.0.1:0",
-      clientTls: { certFile: "a.crt", keyFile: "a.key", policy: { judge: () => null } },
-    },
+    { thread: true, singleNode: false, cluster: [{ name: "a", address: "127.0.0.1:1", describe: () => "" }] },
     "the worker could not be started",
   ],
   [{ thread: true, directory: "" }, 'directory is ""'],

@@ -57,15 +57,8 @@ test("a server takes cluster as a string, and serves clients on several listener
   expect((await fetch(`http://127.0.0.1:${second}/version`)).status).toBe(404);
 });
 
-test("an application's own key with the name of a new option, or of the library's, does not stop the server", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  const own = { id: 7, maxRequestBytes: "10mb", maxTxnOp: 1, clientListeners: ["audit"] };
-  await using server = await openServer(await optionsOf({ listenClient: "127.0.0.1:0", ...own }));
-  expect(server.node.status().id).toBe("a");
-  expect(warn.mock.calls.map(([text]) => String(text).split(":")[0])).toEqual([
-    "clientListeners is ignored",
-    "maxRequestBytes is ignored",
-  ]);
+test.each([{ id: "a" }, { maxSessions: 5 }])("%j is refused, because only the library has that option", async (own) => {
+  await expect(openServer(await optionsOf(own as object))).rejects.toMatchObject({ reason: "unknownOption" });
 });
 
 test("a memory budget that is too small for the node is reported as such", async () => {

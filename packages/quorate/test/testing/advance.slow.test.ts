@@ -106,5 +106,5 @@ test("an open-ended wait ends at runWaitMs, with one warning per job", async () 
   expect(logger.lines.map(({ message }) => message).filter((message) => message.includes("advance()"))).toEqual([
     expect.stringMatching(/job "report" after 50 ms .* raise the option runWaitMs/),
   ]);
-  await expect(openMemoryStore({ runWaitMs: -1 })).rejects.toThrow("runWaitMs is -1: pass a number");
+  await expect(openMemoryStore({ runWaitMs: -1 })).rejects.toThrow("runWaitMs is -1: it must be a number");
 });

@@ -121,7 +121,7 @@ test("a leader in the minority of a partition is replaced, and follows once the 
 test.each<[ClusterOptions, string]>([
   [{ nodes: 0 }, "nodes is 0: it must be a whole number from 1 to 15"],
   [{ nodes: 1.5 }, "nodes is 1.5: it must be a whole number from 1 to 15"],
-  [{ node: 3 } as ClusterOptions, "startCluster has no option node: it takes nodes"],
+  [{ node: 3 } as ClusterOptions, "startCluster has no option node: did you mean nodes?"],
   [{ electionTimeoutMs: 1 }, "electionTimeoutMs is 1: it must be a whole number from 10"],
 ])("%j is refused", async (options, sentence) => {
   await expect(startCluster(options)).rejects.toThrow(sentence);

@@ -25,7 +25,8 @@ export function readOption<Value>(option: string, rule: OptionRule, value: Value
   if (rule.accepts(value)) return value;
   const converted = rule.convert?.(value);
   if (converted !== undefined && rule.accepts(converted)) return converted as Value;
-  throw invalidValue(option, value, `it must be ${rule.values}`);
+  const remedy = typeof value === "string" && !STRING.accepts(value) ? ", so call toWellFormed() on it" : "";
+  throw invalidValue(option, value, `it must be ${rule.values}${remedy}`);
 }
 
 /**

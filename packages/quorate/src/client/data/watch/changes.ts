@@ -6,7 +6,6 @@ import type { Calls } from "../../calls/calls.js";
 import type { Admission } from "../../calls/drain.js";
 import { type BadValueOptions, type Entry, readPages, toEntryOrSkip } from "../entries.js";
 import { type KeyRange, keyText } from "../keys.js";
-import { currentHeader } from "../kv.js";
 import { LockKeyFilter, type LockKeyOptions, omitsLockKeys } from "../lock-keys.js";
 import type { WatchStart } from "./watcher.js";
 import type { Watches } from "./watches.js";
@@ -61,7 +60,7 @@ export async function* watchChanges<Value>(
     const start =
       after === undefined
         ? yield* currentEntries(context, range, lockKeys, { ...options, signal: either.signal }, check)
-        : await startAfter(calls, after, either.signal);
+        : { revision: after };
     isListing = false;
     for await (const batch of watches.follow(range, start, either.signal)) {
       const events = lockKeys === null ? batch : await lockKeys.filter(batch);
@@ -123,10 +122,4 @@ async function* currentEntries<Value>(
   if (start === null) throw new Error("a listing has at least one page");
   if (held !== null) yield checked(held, start.revision);
   return start;
-}
-
-/** `revision` is NaN if the option `after` was invalid. */
-async function startAfter(calls: Calls, revision: number, signal: AbortSignal | undefined): Promise<WatchStart> {
-  if (!Number.isNaN(revision)) return { revision };
-  return currentHeader(calls, { signal, timeoutMs: Number.POSITIVE_INFINITY });
 }
