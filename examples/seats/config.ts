@@ -6,7 +6,7 @@
  *   CLUSTER_TOKEN   the token of a restored or recovered cluster
  *   JOIN            1 on a member that is added later, and on all members after a restore
  *   ADDRESS         this member's peer address, if CLUSTER does not list it
- *   SECRET          authenticates the members to each other
+ *   SECRET          authenticates the members to each other. Required beyond loopback: openssl rand -hex 32
  *   HOST, PORT      where to serve HTTP
  *   MAX_PENDING     how many commands may wait on this member. Leave it unset: a low limit serves fewer customers in a spike
  *
@@ -36,6 +36,6 @@ export const nodeOptions = {
   join: JOIN === "1" || JOIN === "true",
   ...(ADDRESS && { address: ADDRESS }),
   ...(CLUSTER_TOKEN && { clusterToken: CLUSTER_TOKEN }),
-  ...(SECRET && { secret: SECRET }),
+  ...(SECRET !== undefined && { secret: SECRET }),
   ...(MAX_PENDING && { maxPendingProposals: Number(MAX_PENDING) }),
 };

@@ -44,7 +44,7 @@ export { TLS_FIRST_BYTE } from "./platform/tls/handshakes.js";
 export { normalizedPem } from "./platform/tls/pem.js";
 export { otherNames, serverIdentity } from "./platform/tls/server-identity.js";
 export { openReplica, validateReplicaOptions } from "./replica.js";
-export { formatAddress, type HostAndPort, parseAddress } from "./runtime/api/address.js";
+export { formatAddress, type HostAndPort, isLoopbackHost, parseAddress } from "./runtime/api/address.js";
 export { WITHOUT_COMMITS } from "./runtime/api/event-stream.js";
 export {
   checkOptionNames,
@@ -78,8 +78,9 @@ export {
 } from "./runtime/api/option-rules.js";
 export { checkAddress, checkName, checkTlsPolicy, NUMERIC_OPTIONS } from "./runtime/api/options.js";
 export { isEveryAddress } from "./runtime/api/reachable-address.js";
-export { checkSecret } from "./runtime/api/secret.js";
+export { checkSecret, PEER_AUTO_TLS_KEY } from "./runtime/api/secret.js";
 export { type ErrorSubject, type OptionNamer, StructuredError, type Wording } from "./runtime/api/structured-error.js";
+export { isUnset, unsetOption } from "./runtime/api/unset-security.js";
 export { clusterIdOf, hexadecimal } from "./runtime/cluster-id.js";
 export { hazardsOf, reclaimSpace } from "./runtime/facade/node-api.js";
 export { IF_QUORUM_LOST } from "./runtime/group/outcomes.js";

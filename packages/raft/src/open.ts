@@ -24,11 +24,14 @@ import { createNodeHost } from "./runtime/process/node-host.js";
 export interface OpenExtras {
   /**
    * Wraps the node's I/O ports (clock, disk, transport and random), for example to record metrics or inject faults. The ports are
-   * plain objects, so you can spread them. `secret` and `tls` do not apply to a transport that replaces the built-in one.
+   * plain objects, so you can spread them. A transport that replaces the built-in one must protect its own connections, so
+   * `secret` and `tls` are then errors.
    */
   readonly wrapPorts?: (ports: Ports) => Ports;
   /** @internal Declares that `wrapPorts` never uses a buffer after passing it on, so that large buffers can be freed early. */
   readonly keepsNoBuffers?: boolean;
+  /** @internal The CA file of a server's client port. If peers share that CA, their certificates must state both key usages. */
+  readonly clientCaFile?: string | undefined;
   /** @internal Receives the warnings about options that put data at risk, if there is no logger. Defaults to a process warning. */
   readonly onHazard?: (message: string) => void;
   /**
@@ -45,7 +48,7 @@ export interface OpenExtras {
  *
  * On failure, it releases all resources and rejects with a `RaftError` that has one of these codes:
  *
- * - `invalidArgument`: an option is invalid.
+ * - `invalidArgument`: an option is invalid, or the peer port would listen beyond loopback without `secret`, `tls` or `insecure`.
  * - `dataDirectory`: the directory is locked, damaged, not writable, or belongs to another node.
  * - `address`: the node cannot listen on its address.
  *
@@ -134,7 +137,7 @@ function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, extras: OpenExt
     random: createRandom(),
     disk: socket.follow(createDisk(options.directory)),
     heap: createHeapGauge(),
-    transport: createTransport(options, own),
+    transport: createTransport(options, own, extras.clientCaFile),
   };
   return wrappedPorts(ports, extras, options);
 }

@@ -19,11 +19,16 @@ import { detached, emptyContextReady } from "./platform/process/async-context.js
 import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { createProber } from "./platform/tcp/create-transport.js";
+import { Exposure } from "./platform/tcp/exposure.js";
+import { firstRemote } from "./platform/tcp/loopback-name.js";
+import { DEFAULT_SETTINGS } from "./platform/tcp/options.js";
 import { peerSecurityOf } from "./platform/tls/peer-security.js";
 import { HOOKS, wrappedPorts } from "./platform/wrap-ports.js";
-import { asOpeningError } from "./runtime/api/given-options.js";
+import { asOpeningError, shown } from "./runtime/api/given-options.js";
 import { PEER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
 import { BOOLEAN, FUNCTION, readOptions } from "./runtime/api/option-rules.js";
+import { isEveryAddress } from "./runtime/api/reachable-address.js";
+import type { Lookup } from "./runtime/discovery/neighbors.js";
 import { checkReplicaOptions, EXAMPLE_OPTIONS, REPLICA_OPTION_NAMES, type ReplicaOptions } from "./runtime/discovery/options.js";
 import { ReplicaHost, type ReplicaPorts, type ReplicaStatus } from "./runtime/discovery/replica-host.js";
 import { findWorkingCluster } from "./runtime/discovery/working-cluster.js";
@@ -61,6 +66,8 @@ export interface ReplicaExtras {
   readonly wrapPorts?: (ports: Ports) => Ports;
   /** @internal Declares that `wrapPorts` never uses a buffer after passing it on, so that large buffers can be freed early. */
   readonly keepsNoBuffers?: boolean;
+  /** @internal The CA file of a server's client port. If peers share that CA, their certificates must state both key usages. */
+  readonly clientCaFile?: string | undefined;
 }
 
 const REPLICA_METRICS: readonly Metric<ReplicaStatus>[] = [
@@ -123,6 +130,7 @@ async function open<Machine extends StateMachine>(
   const log = extras.log ?? (write === null ? warnOfProblems : (level, message) => write(level, {}, message));
   const settings = checkReplicaOptions(options, defaultReplicaName());
   const lookup = createLookup(options.discover);
+  await checkExposure(options, lookup);
   const lookupBeforeRecovery = retryingLookup(lookup, ({ message }) =>
     log("warn", `the recovery goes ahead without checking for a working cluster, because discovery failed: ${message}`),
   );
@@ -147,8 +155,9 @@ async function open<Machine extends StateMachine>(
     heap: createHeapGauge(),
     lookup,
     findOwnAddress: (addresses, done) => void findOwnAddress(addresses, options.listenAddress).then(done, () => done(null)),
-    transportAt: (address) => createTransport(options, address),
-    wrapNodePorts: (nodePorts) => wrappedPorts(nodePorts, extras, options),
+    transportAt: (address) => createTransport(options, address, extras.clientCaFile),
+    // Discovery uses the built-in transport and its credentials, even if the hook replaces the node's.
+    wrapNodePorts: (nodePorts) => wrappedPorts(nodePorts, extras, {}),
   };
   const started = deferred<RaftNode<Machine>>();
   const ready = deferred<RaftNode<Machine>>();
@@ -196,6 +205,23 @@ async function open<Machine extends StateMachine>(
     close,
     [Symbol.asyncDispose]: () => close(),
   };
+}
+
+/**
+ * A replica listens only once it has discovered its own address, which can take long. This reports beforehand what the transport
+ * would refuse then, as far as the first lookup shows it.
+ */
+async function checkExposure(options: ReplicaOptions, lookup: Lookup): Promise<void> {
+  const exposure = new Exposure(options);
+  if (!exposure.isConfined) return;
+  const { listenAddress, address } = options;
+  // Nothing else may be keeping the process alive yet.
+  const keepAlive = setInterval(() => undefined, DEFAULT_SETTINGS.handshakeTimeoutMs);
+  const discovered = (): Promise<readonly string[]> => new Promise((resolve) => lookup((_error, found) => resolve(found ?? [])));
+  const addresses = listenAddress === undefined ? [address ?? [], await discovered()].flat() : [listenAddress];
+  const remote = addresses.find(isEveryAddress) ?? (await firstRemote(addresses, DEFAULT_SETTINGS.handshakeTimeoutMs));
+  clearInterval(keepAlive);
+  if (remote !== undefined) throw exposure.refusal(`the peer address ${shown(remote)} is not on loopback`);
 }
 
 function warnOfProblems(level: "info" | "warn" | "error", message: string): void {

@@ -111,7 +111,7 @@ const MEMBER_HELP = `
 Add a member by its peer address, either before or after you start it:
   quorate member add 10.0.0.4:2380
   quorate serve --name d --join --peer-address 10.0.0.4:2380 --data ./d \\
-    --cluster (as on the other nodes)
+    --cluster (as on the other nodes) --secret-file (likewise)
 A new member starts as a learner, and becomes a voter once it has caught up. A removed member exits by itself, and you can then
 move its data directory aside.
 

@@ -66,8 +66,8 @@ Examples:
   quorate status                       show the status of the local node
   quorate locks --data ./data          list the locks of an embedded store
   quorate serve --name a --data ./a --client-listen 10.0.0.1:2379 \\
-    --cluster a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380
-                                       run one node of a three-node cluster
+    --cluster a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380 \\
+    --secret-file ./secret             run one node of a three-node cluster
   quorate member add 10.0.0.4:2380     add a node (see quorate serve --join)
   quorate check history.edn --model cas-register
                                        check that a history is linearizable
@@ -79,9 +79,10 @@ Any etcd v3 client can connect to a node:
 const SERVE_HELP = `
 Run a single-node cluster:
   quorate serve --name a --data ./a --cluster a=127.0.0.1:2380
-Run one node of a three-node cluster:
+Run one node of a three-node cluster, whose nodes share a secret from openssl rand -hex 32:
   quorate serve --name a --data ./a --client-listen 10.0.0.1:2379 \\
-    --cluster a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380
+    --cluster a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380 \\
+    --secret-file ./secret
 Run one replica of a self-managing cluster, with QUORATE_SECRET set:
   quorate serve --data ./data --discover dns:quorate-peers:2380 --expect 3 \\
     --client-listen 0.0.0.0:2379

@@ -1,5 +1,13 @@
 /** Connects a store to a remote Quorate or etcd cluster. */
-import { checkedLater, checkOptionNames, readOptions, STRING } from "@quorate/raft/internal";
+import {
+  checkedLater,
+  checkOptionNames,
+  isLoopbackHost,
+  isUnset,
+  readOptions,
+  STRING,
+  unsetOption,
+} from "@quorate/raft/internal";
 import { STORE_OPTIONS } from "./basics/call-options.js";
 import { type Codec, text } from "./basics/codec.js";
 import { fromRaftError, invalid } from "./basics/errors.js";
@@ -15,7 +23,7 @@ import { type ConnectTlsOptions, clientCredentials } from "./transport/tls.js";
 export interface ConnectOptions<Value = string, Input = Value> {
   /**
    * The servers' client addresses, as an array or a comma-separated string. One reachable server is enough. The connection uses
-   * TLS if the address starts with `https://` or if `tls` is set.
+   * TLS if the address starts with `https://` or if `tls` is set. `http://` together with `tls` is an error.
    */
   readonly endpoints: string | readonly string[];
   /** The trusted CA and the client certificate. If the files are replaced, new connections use the new ones. */
@@ -55,6 +63,8 @@ export function connect(given: ConnectOptions<unknown>): Store<unknown> {
     const log = logOf(options.logger);
     const auth = readAuthOptions(options.auth);
     const addresses = parseEndpoints(options.endpoints, options.tls !== undefined);
+    if (isUnset(options, "tls") && !addresses.every((address) => isLoopbackHost(parseAddress(address)?.host ?? "")))
+      throw unsetOption("tls");
     const channel = withLogin(RemoteChannel.to(addresses, clientCredentials(options.tls), log), auth);
     return Store.over(channel, options.codec ?? (text as Codec<unknown>), { log, drainTimeoutMs: options.drainTimeoutMs });
   } catch (error) {

@@ -3,13 +3,12 @@ import type { IncomingMessage } from "node:http";
 import { request as secureRequest } from "node:https";
 import type { Socket } from "node:net";
 import { rotatingLookup, type TlsCredentials } from "@quorate/raft/internal";
-import { PROCESS_LOG } from "../client/basics/log.js";
 import { parseAddress, urlOf } from "../client/transport/address.js";
 import { CallCode, CallError } from "../client/transport/channel.js";
 import { askRefusal } from "../client/transport/http2/ask-refusal.js";
 import { describeConnectionError } from "../client/transport/http2/connection-errors.js";
 import { dial } from "../client/transport/http2/dial.js";
-import { secureOptions, warnIfPlaintext } from "../client/transport/tls.js";
+import { secureOptions } from "../client/transport/tls.js";
 import { request } from "../transport/http/node-http.js";
 
 export interface HttpSettings {
@@ -38,7 +37,6 @@ export async function httpRequest(
   settings: HttpSettings,
 ): Promise<HttpResponse> {
   const { timeoutMs, credentials, token, openSocket } = settings;
-  warnIfPlaintext(address, credentials, PROCESS_LOG);
   const socket = await openSocket?.();
   const target = socket === undefined ? parseAddress(address) : null;
   const secure = target?.isSecure === true ? secureOptions(target.host, credentials) : null;

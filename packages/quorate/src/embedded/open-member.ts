@@ -5,7 +5,6 @@ import { fromRaftError, type Log, StoreError } from "../client/index.js";
 import { checkServerOptions, openServer, type QuorateServer, type ServerOptions } from "../server/index.js";
 import { rejectIfTimersAreFrozen } from "./fake-timers.js";
 import { logEvents } from "./log-events.js";
-import { withoutPeers } from "./no-peers.js";
 import { hasClientPort, type MemberOptions } from "./options.js";
 import { FIRST_NAME, NO_ADDRESS, restoredToken } from "./single-member.js";
 
@@ -31,7 +30,7 @@ export async function openMember(options: MemberOptions, log: Log): Promise<Quor
     const isAlone = options.cluster === undefined && options.discover === undefined;
     const clusterToken = isAlone ? restoredToken(options.directory) : null;
     const serverOptions = serverOptionsOf(clusterToken === null ? options : { ...options, clusterToken });
-    const server = await openServer(serverOptions, isAlone ? { ...extras, wrapPorts: withoutPeers } : extras);
+    const server = await openServer(serverOptions, { ...extras, peerPort: !isAlone });
     const refusal = isAlone ? singleMemberError(server, options.directory) : null;
     if (refusal !== null) {
       await server.close();
@@ -47,7 +46,7 @@ export async function openMember(options: MemberOptions, log: Log): Promise<Quor
 /** Rejects invalid options without opening anything, for a process that may not start the member until much later. */
 export function checkMemberOptions(options: MemberOptions): void {
   try {
-    checkServerOptions(serverOptionsOf(options));
+    checkServerOptions(serverOptionsOf(options), hasClientPort(options));
   } catch (error) {
     throw explained(error, options);
   }
@@ -94,7 +93,7 @@ function explainClusterMismatch(error: StoreError, options: MemberOptions): Stor
   const members = typeof cluster === "string" ? parseCluster(cluster) : cluster;
   const address = members.find((member) => member.name === name)?.address ?? "10.0.0.1:2380";
   return refuse(
-    `was created as a single-member cluster of "${name}". To add members, pass cluster: "${name}=${address}" and join: true in every process; in the new ones, also pass name and peerAddress, and then add them with store.node.membership.add. If this process is one of the new ones, give it an empty directory instead, and keep this one`,
+    `was created as a single-member cluster of "${name}". To add members, pass cluster: "${name}=${address}", join: true and the same secret in every process; in the new ones, also pass name and peerAddress, and then add them with store.node.membership.add. If this process is one of the new ones, give it an empty directory instead, and keep this one`,
   );
 }
 

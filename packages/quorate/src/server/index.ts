@@ -17,7 +17,6 @@ export { allowV8Flags } from "./memory/garbage.js";
 export { availableMemory, planMemory } from "./memory/plan.js";
 export { checkServerOptions } from "./options/check.js";
 export { grpcLimitsOf, largestRequestBytes } from "./options/limits.js";
-export { PEER_AUTO_TLS_KEY } from "./options/node-options.js";
 export { SERVER_OPTIONS, type ServerOptions } from "./options/table.js";
 export { loadClientPort, openServer, type QuorateServer, type Readiness } from "./server.js";
 export type { ClientTlsOptions } from "./tls/options.js";

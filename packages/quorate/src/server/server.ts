@@ -32,6 +32,7 @@ import { checkFits } from "./memory/check.js";
 import { collectEarly, collectLate } from "./memory/garbage.js";
 import { availableMemory, type MemoryPlan, planMemory, threadLimit } from "./memory/plan.js";
 import { ServerMetrics } from "./metrics/server-metrics.js";
+import { withoutPeers } from "./no-peers.js";
 import { checkServerOptions, clientUrlsOf, readServerOptions } from "./options/check.js";
 import { behaviorOf, grpcLimitsOf } from "./options/limits.js";
 import { blameMemory, nodeOptions } from "./options/node-options.js";
@@ -87,6 +88,10 @@ export interface ServerExtras extends OpenExtras {
   readonly metrics?: boolean;
   /** If false, no client port is opened, and only in-process callers can reach the services. */
   readonly clientPort?: boolean;
+  /** If false, the member has no peers, and opens no peer port. */
+  readonly peerPort?: boolean;
+  /** As in etcd, accepts peer certificates without an extended key usage even if their CA also signs those of clients. */
+  readonly allowsSharedCa?: boolean;
   /** Whether `localHttp` may be called. */
   readonly hasLocalSocket?: boolean;
   /** If true, a new member holds back gRPC clients until it has caught up, as in etcd. They would otherwise see an empty store. */
@@ -129,7 +134,7 @@ export function loadClientPort(): NonNullable<typeof clientPortModule> {
 export async function openServer(given: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {
   const warn = extras.warn ?? ((message: string) => process.emitWarning(message, "QuorateWarning"));
   const options = readServerOptions(given);
-  const listenClient = checkServerOptions(options);
+  const listenClient = checkServerOptions(options, extras.clientPort);
   const memoryLimitBytes = availableMemory(options.memoryBytes);
   const memory = planMemory(memoryLimitBytes);
   checkFits(options.directory, memory.maxDataBytes);
@@ -275,20 +280,19 @@ async function openMember(setup: Setup, { services, leaders, metrics, consoles, 
     ...metrics?.storeOptions,
   });
   const wrapPorts: OpenExtras["wrapPorts"] = (ports) => {
-    const wrapped = extras.wrapPorts?.(ports) ?? ports;
+    const own = extras.peerPort === false ? withoutPeers(ports) : ports;
+    const wrapped = extras.wrapPorts?.(own) ?? own;
     const measured = metrics?.meter(wrapped) ?? wrapped;
     return options.console || extras.hasLocalSocket === true ? consoles.meter(measured) : measured;
   };
   const { onHazard = warn, clusterId } = extras;
-  const keepsNoBuffers = extras.wrapPorts === undefined;
+  const clientCaFile = extras.allowsSharedCa === true ? undefined : options.clientTls?.trustedCaFile;
+  const hooks = { wrapPorts, keepsNoBuffers: extras.wrapPorts === undefined, clientCaFile };
   const log = extras.discoveryLog ?? ((level, message) => void (level !== "info" && warn(message)));
   try {
     return await (discover === undefined
-      ? openStaticMember(
-          { ...common, ...extras.limits },
-          { onHazard, wrapPorts, keepsNoBuffers, ...(clusterId !== undefined && { clusterId }) },
-        )
-      : openDiscoveredMember({ ...common, discover }, { wrapPorts, keepsNoBuffers, log }));
+      ? openStaticMember({ ...common, ...extras.limits }, { ...hooks, onHazard, ...(clusterId !== undefined && { clusterId }) })
+      : openDiscoveredMember({ ...common, discover }, { ...hooks, log }));
   } catch (error) {
     await port?.stop(0);
     throw blameMemory(error, options, memory);

@@ -9,10 +9,10 @@ import { Scheduler, SeededRandom, VirtualClock, VirtualDisk } from "@quorate/raf
 import { Backend, createServices } from "../api/index.js";
 import { type Channel, type Clock, MAX_TIMER_MS } from "../client/index.js";
 import { LocalChannel } from "../embedded/local-channel.js";
-import { withoutPeers } from "../embedded/no-peers.js";
 import { Lease } from "../protocol/gen/lease_pb.js";
 import { decode, encode, pathOf } from "../protocol/rpc.js";
 import type { Routes } from "../server/index.js";
+import { withoutPeers } from "../server/no-peers.js";
 import { announcementCommand, KvMachine, type KvMachineOptions, SUPPORTED_FEATURE_VERSION } from "../store/index.js";
 import type { TestClock } from "./test-clock.js";
 

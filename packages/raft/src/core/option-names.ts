@@ -32,7 +32,7 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
 }
 
 /** Returns the name that was probably meant: one with a typo, other separators, reordered words, or a word more or less. */
-export function nearestName(given: string, names: readonly string[]): string | undefined {
+export function nearestName(given: string, names: readonly string[], maxTypos = 4): string | undefined {
   const words = wordsOf(given);
   const scoreOf = (name: string): number => {
     const own = wordsOf(name);
@@ -41,7 +41,7 @@ export function nearestName(given: string, names: readonly string[]): string | u
     const [one, other] = [words.join(""), own.join("")];
     const typos = editDistance(one, other);
     return Math.min(
-      typos <= Math.min(4, 0.5 * Math.max(one.length, other.length)) ? typos : Number.POSITIVE_INFINITY,
+      typos <= Math.min(maxTypos, 0.5 * Math.max(one.length, other.length)) ? typos : Number.POSITIVE_INFINITY,
       shared > 0 && differing <= 1 ? differing * 2.5 : Number.POSITIVE_INFINITY,
     );
   };

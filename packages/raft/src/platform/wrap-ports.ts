@@ -1,8 +1,8 @@
+import { invalidOption } from "../runtime/api/given-options.js";
 import type { RaftNodeOptions } from "../runtime/api/node-options.js";
-import { FUNCTION, SWITCH } from "../runtime/api/option-rules.js";
+import { FUNCTION, STRING, SWITCH } from "../runtime/api/option-rules.js";
 import { overriding } from "../runtime/overriding.js";
 import type { Disk, Ports, Transport, TransportHandler } from "../runtime/ports.js";
-import { warnThrough } from "./log/logger.js";
 import { detachedClock } from "./process/async-context.js";
 
 interface Hooks {
@@ -11,9 +11,9 @@ interface Hooks {
   readonly keepsNoBuffers?: boolean;
 }
 
-export const HOOKS = { wrapPorts: FUNCTION, keepsNoBuffers: SWITCH };
+export const HOOKS = { wrapPorts: FUNCTION, keepsNoBuffers: SWITCH, clientCaFile: STRING };
 
-type Options = Pick<RaftNodeOptions, "secret" | "tls" | "logger">;
+type Options = Pick<RaftNodeOptions, "secret" | "tls">;
 
 /** The clock is detached last, because the hook may replace it. */
 export function wrappedPorts(ports: Ports, hooks: Hooks, options: Options): Ports {
@@ -39,30 +39,29 @@ function applyHook(ports: Ports, { wrapPorts, keepsNoBuffers = false }: Hooks, o
     ports.disk.open(path, mode, (error, file) => done(error, file === null ? null : overriding(file, {})));
   const wrapped = wrapPorts({ ...ports, transport, disk: overriding(ports.disk, { open }) });
 
-  let hasChecked = false;
-  // Only once a peer is connected is it certain that the program has replaced the transport, and that this matters.
-  const check = (): void => {
-    if (usesBuiltIn || hasChecked) return;
-    hasChecked = true;
-    for (const option of ["secret", "tls"] as const)
-      if (options[option] !== undefined)
-        warnThrough(
-          options.logger,
-          `the option ${option} does not protect this node's messages, because wrapPorts replaced the built-in transport: ` +
-            "authenticate and encrypt peer connections in your own transport",
+  const option = (["secret", "tls"] as const).find((each) => options[each] !== undefined);
+  if (option === undefined) return wrapped;
+  const objection = (): Error | null =>
+    usesBuiltIn
+      ? null
+      : invalidOption(
+          option,
+          undefined,
+          "does not protect this node's messages, because wrapPorts replaced the built-in transport: remove the option, and authenticate and encrypt peer connections in your own transport",
         );
-  };
-  return { ...wrapped, transport: observed(wrapped.transport, check) };
+  return { ...wrapped, transport: guarded(wrapped.transport, objection) };
 }
 
 /** Unlike `overriding`, this looks up a method on each call, because a program may replace it later to inject a fault. */
-function observed(transport: Transport, onPeer: () => void): Transport {
+function guarded(transport: Transport, objection: () => Error | null): Transport {
   const start = (handler: TransportHandler): void => {
-    const opened: TransportHandler["opened"] = (peer, channel, hello) => {
-      onPeer();
-      handler.opened(peer, channel, hello);
+    // A wrapper may start the built-in transport late, so only now is it certain that the program has replaced it.
+    const listening = (): void => {
+      const error = objection();
+      if (error === null) handler.listening();
+      else handler.failed(error);
     };
-    transport.start(overriding(handler, { opened }));
+    transport.start(overriding(handler, { listening }));
   };
   return new Proxy({} as Transport, {
     get: (_target, name: keyof Transport) => (name === "start" ? start : transport[name]?.bind(transport)),

@@ -232,6 +232,8 @@ export interface Transport {
    * its directory unchanged. If the method is absent, the check passes.
    */
   check?(callback: (error: Error | null) => void): void;
+  /** @internal Checks that new members at these addresses could reach this node. If the method is absent, the check passes. */
+  checkPeers?(addresses: readonly string[], callback: (error: Error | null) => void): void;
   /** Starts listening. Calls `handler.failed` if the address cannot be bound. */
   start(handler: TransportHandler): void;
   /** The peers to keep connections to; replaces the earlier list. Never contains this node. */

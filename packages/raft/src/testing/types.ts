@@ -19,7 +19,7 @@ export interface TestClusterOptions {
   /** Options of `openRaftNode` for every node, such as `logger` or `snapshotLogEntries`. */
   readonly nodeOptions?: Omit<
     RaftNodeOptions,
-    "id" | "address" | "listenAddress" | "join" | "cluster" | "directory" | "stateMachine" | "tls" | "secret"
+    "id" | "address" | "listenAddress" | "join" | "cluster" | "directory" | "stateMachine" | "tls" | "secret" | "insecure"
   >;
 }
 

@@ -81,7 +81,10 @@ async function runMember(
       listenPeer: dualStackAddress(settings.peer.listen.address),
       clientListeners: dualStackListeners(listeners),
     };
-    const server = await openServer({ ...options, ...dualStack }, { ...extras, clusterId, holdsUntilCaughtUp: members.join });
+    const server = await openServer(
+      { ...options, ...dualStack },
+      { ...extras, clusterId, allowsSharedCa: true, holdsUntilCaughtUp: members.join },
+    );
     try {
       recordMembership(settings, membership);
     } catch (error) {

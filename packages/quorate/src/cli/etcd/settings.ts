@@ -39,8 +39,10 @@ export function etcdSettings(given: GivenFlags): EtcdSettings {
     options: {
       directory,
       listenPeer: peer.listen.address,
-      clientTls,
-      peerTls: peerTls === "auto" ? undefined : peerTls,
+      ...(clientTls !== undefined && { clientTls }),
+      ...(typeof peerTls === "object" && { peerTls }),
+      // As in etcd, the URLs alone decide what is exposed.
+      insecure: true,
       ...timing(given),
       snapshotLogEntries: given.clamped("snapshot-count", 1, MAX_ENTRIES),
       trailingEntries: given.clamped("snapshot-catchup-entries", 1, MAX_ENTRIES),

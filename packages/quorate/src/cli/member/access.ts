@@ -40,6 +40,8 @@ export class MemberAccess {
     else if (this.#directory !== undefined) throw new CallError(CallCode.UNAVAILABLE, "--data uses only the local socket", false);
     else if (this.#login !== null && this.#given.every(usesTls) && !usesTls(endpoint))
       throw new CallError(CallCode.UNAVAILABLE, "the token is not sent there, because that URL does not use TLS", false);
+    else if (this.#credentials !== null && !usesTls(endpoint))
+      throw new CallError(CallCode.UNAVAILABLE, "TLS options are set, but that URL does not use TLS", false);
     else if (this.#login !== null && !this.#given.some(isThisMachine) && isThisMachine(endpoint))
       throw new CallError(CallCode.UNAVAILABLE, "the token is not sent there, because that URL leads to this machine", false);
     for (let tokens = 1; ; tokens += 1) {

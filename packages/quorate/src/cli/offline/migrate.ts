@@ -85,7 +85,7 @@ function nextSteps({ name, cluster, token, directory }: ImportCommand): readonly
       : [
           `import the same file for ${others.join(", ")}, with the same members and token; the cluster forms once all of them run`,
         ]),
-    "start this member with one of these commands, adding your listen addresses and TLS flags:",
+    "start this member with one of these commands, adding your listen addresses and TLS flags; beyond loopback, serve needs peer certificates or --secret-file:",
     line("etcd", "--name", name, "--initial-cluster-state", "existing", "--data-dir", directory),
     line("serve", "--name", name, "--cluster", members, "--join", "--cluster-token", token, "--data", directory),
   ];

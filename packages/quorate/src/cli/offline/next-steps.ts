@@ -1,4 +1,5 @@
 /** What to do with the directory that `restore` or `recover` has created. The commands and options are ready to paste. */
+import { isLoopbackHost, parseAddress } from "@quorate/raft/internal";
 import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
 import type { LeaseOptions, NewClusterArgs } from "./commands.js";
 
@@ -24,6 +25,16 @@ function leaseFlags({ leases, electionTimeoutMs }: LeaseOptions): string {
   return ` --leases${electionTimeoutMs === undefined ? "" : ` --election-ms ${electionTimeoutMs}`}`;
 }
 
+/** What the commands and options need if the peer address is not on loopback. */
+function securityFor(address: string): { readonly flag: string; readonly option: string; readonly steps: readonly string[] } {
+  if (isLoopbackHost(parseAddress(address)?.host ?? "")) return { flag: "", option: "", steps: [] };
+  return {
+    flag: " --secret-file SECRET_FILE",
+    option: ", secret: process.env.QUORATE_SECRET",
+    steps: ["give all members the same secret (openssl rand -hex 32), or use peer certificates in its place"],
+  };
+}
+
 export function nextSteps(cluster: NewCluster, directory: string, isCustom: boolean): readonly string[] {
   if (isCustom) return customSteps(cluster, directory);
   return [...(cluster.address === NO_ADDRESS ? singleSteps : staticSteps)(cluster, directory), ...discoverySteps(directory)];
@@ -40,8 +51,9 @@ function singleSteps({ name, token, ...rest }: NewCluster, directory: string): r
 }
 
 function staticSteps({ name, address, token, ...rest }: NewCluster, directory: string): readonly string[] {
-  const flags = `--cluster ${name}=${address} --join --cluster-token ${token}${leaseFlags(rest)}`;
-  const options = `cluster: ${text(`${name}=${address}`)}, join: true, clusterToken: ${text(token)}${leaseOptions(rest)}`;
+  const security = securityFor(address);
+  const flags = `--cluster ${name}=${address} --join --cluster-token ${token}${leaseFlags(rest)}${security.flag}`;
+  const options = `cluster: ${text(`${name}=${address}`)}, join: true, clusterToken: ${text(token)}${leaseOptions(rest)}${security.option}`;
   return [
     "start it with:",
     `  quorate serve --name ${name} ${flags} --data ${directory}`,
@@ -52,6 +64,7 @@ function staticSteps({ name, address, token, ...rest }: NewCluster, directory: s
     `  openStore({ directory: ${text(directory)}, name: ${text(name)}, ${options} })`,
     `  openStore({ directory: DIRECTORY, name: NAME, peerAddress: ADDRESS, ${options} })`,
     `  quorate member add ADDRESS --data ${directory}`,
+    ...security.steps,
     KEEP_JOIN,
   ];
 }
@@ -67,13 +80,15 @@ function discoverySteps(directory: string): readonly string[] {
 
 /** The options with which a program opens the new member. */
 function customSteps({ name, address, token, ...rest }: NewCluster, directory: string): readonly string[] {
-  const shared = `cluster: [{ name: ${text(name)}, address: ${text(address)} }], join: true, clusterToken: ${text(token)}${leaseOptions(rest)}, stateMachine`;
+  const security = securityFor(address);
+  const shared = `cluster: [{ name: ${text(name)}, address: ${text(address)} }], join: true, clusterToken: ${text(token)}${leaseOptions(rest)}${security.option}, stateMachine`;
   return [
     "the data belongs to a custom state machine; open it in your program with:",
     `  openRaftNode({ id: ${text(name)}, directory: ${text(directory)}, ${shared} })`,
     "then add members, each with an empty directory and its own name and address:",
     `  openRaftNode({ id: NAME, address: ADDRESS, directory: DIRECTORY, ${shared} })`,
     `  quorate member add ADDRESS --data ${directory}`,
+    ...security.steps,
     KEEP_JOIN,
     "with openReplica, start one replica on this directory, and then the others with empty directories",
     ON_DISK_STEP,

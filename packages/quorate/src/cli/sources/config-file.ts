@@ -6,7 +6,7 @@ import { nearestName } from "@quorate/raft/internal";
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from "yaml";
 import { usage } from "../failure.js";
 import { shown } from "../parsing/values.js";
-import { type Given, isUnset, type Setting } from "./layer.js";
+import type { Given, Setting } from "./layer.js";
 import { readTextFile } from "./text-file.js";
 
 const FORM = 'write one option per line, such as "name: a"';
@@ -51,7 +51,7 @@ export async function fromConfigFile(settings: ReadonlyMap<string, Setting>, pat
       throw usage(`${origin} continues on the next line: remove that line's indentation, or put quotes around the value`);
     const text = isNull(value) ? "" : textOf(value, resolved);
     if (text === null) throw usage(`${origin} must be a single value, a list of values, or name: address pairs`);
-    return isUnset(name, text) ? [] : [{ ...setting, text, origin }];
+    return [{ ...setting, text, origin }];
   });
 }
 

@@ -1,6 +1,6 @@
 /** Reads the options of a command from `QUORATE_*` environment variables. */
 import { nearestName } from "@quorate/raft/internal";
-import { type Given, isUnset, type Setting, variableOf } from "./layer.js";
+import { type Given, type Setting, variableOf } from "./layer.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -11,30 +11,26 @@ const OF_OTHER_COMMANDS = /^QUORATE_(ENDPOINTS|USER|PASSWORD|PASSWORD_FILE|TOKEN
 const SERVICE_LINK = /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT_\d+_(TCP|UDP|SCTP)(_.+)?)$/;
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
 
-/** An unknown variable is only a warning, because scripts and other releases share the environment and its prefix. */
+/** Returns the values of the known variables, and the names of the unknown ones. */
 export function fromEnvironment(
   settings: ReadonlyMap<string, Setting>,
   environment: Environment,
-  warn: (message: string) => void,
-): readonly Given[] {
-  const names = [...settings.keys()];
+): { readonly given: readonly Given[]; readonly unknown: readonly string[] } {
   const given: Given[] = [];
-  for (const [variable, value = ""] of Object.entries(environment)) {
-    if (!variable.startsWith(PREFIX) || isForOthers(variable, value)) continue;
-    const name = names.find((each) => variableOf(each) === variable);
-    const setting = settings.get(name ?? "");
+  const unknown: string[] = [];
+  for (const [variable, value] of Object.entries(environment)) {
+    if (value === undefined || !variable.startsWith(PREFIX) || isForOthers(variable, value)) continue;
+    const [, setting] = [...settings].find(([name]) => variableOf(name) === variable) ?? [];
+    if (setting === undefined) unknown.push(variable);
     // A Windows .env file leaves a carriage return at the end of each value.
-    const text = value.trim();
-    if (setting === undefined) {
-      const meant = nearestName(variable.slice(PREFIX.length), names);
-      warn(
-        `${variable} is ignored, because it matches no option${meant === undefined ? "" : `: did you mean ${variableOf(meant)}?`}`,
-      );
-    } else if (!isUnset(name, text)) {
-      given.push({ ...setting, text, origin: variable });
-    }
+    else given.push({ ...setting, text: value.trim(), origin: variable });
   }
-  return given;
+  return { given, unknown };
+}
+
+/** Returns the option that an unknown variable was probably meant to set. */
+export function meantBy(variable: string, names: readonly string[], maxTypos?: number): string | undefined {
+  return nearestName(variable.slice(PREFIX.length), names, maxTypos);
 }
 
 function isForOthers(variable: string, value: string): boolean {

@@ -23,11 +23,6 @@ export function settingsOf(command: Command): ReadonlyMap<string, Setting> {
   return settings;
 }
 
-/** Templates leave unused values empty, so those count as unset. An empty secret must fail rather than disable encryption. */
-export function isUnset(name: string | undefined, text: string): boolean {
-  return text === "" && name !== "secret" && name !== "secret-file";
-}
-
 export function variableOf(name: string): string {
   return `QUORATE_${name.toUpperCase().replaceAll("-", "_")}`;
 }

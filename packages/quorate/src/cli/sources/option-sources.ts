@@ -8,8 +8,9 @@ import { lacksTarget } from "../calls/connection.js";
 import { describeFailure, usage } from "../failure.js";
 import { attributeOf, FLAGS, flagOf } from "../parsing/flags.js";
 import { shown } from "../parsing/values.js";
-import { type Environment, fromEnvironment } from "./environment.js";
+import { type Environment, fromEnvironment, meantBy } from "./environment.js";
 import { type Given, settingsOf, variableOf } from "./layer.js";
+import { misspelledSecurity, refuseEmptySecurity } from "./security.js";
 
 const ALIASES = FLAGS.flatMap(({ name, alias }) => (alias === null ? [] : [[name, alias] as const]));
 /** Two ways to give one setting. A source that sets either overrides both in the sources below it. */
@@ -92,13 +93,22 @@ export class OptionSources {
       if (names.every((name) => isSet(serve, attributeOf(name))))
         throw usage(`--${names[0]} and --${names[1]} are two names for one option: remove one of them`);
     const settings = settingsOf(serve);
-    this.#apply(serve, fromEnvironment(settings, this.#environment, this.#warn));
+    const { given, unknown } = fromEnvironment(settings, this.#environment);
+    const empty = given.filter(isEmpty);
+    this.#apply(
+      serve,
+      given.filter((each) => !isEmpty(each)),
+    );
     const { config } = serve.opts<{ readonly config?: string }>();
     if (config !== undefined) {
       const { fromConfigFile } = await import("./config-file.js");
       const layer = await fromConfigFile(settings, config);
-      if (layer.length === 0) this.#emptyConfig = config;
-      this.#apply(serve, layer);
+      if (layer.every(isEmpty)) this.#emptyConfig = config;
+      empty.push(...layer.filter(isEmpty));
+      this.#apply(
+        serve,
+        layer.filter((each) => !isEmpty(each)),
+      );
     }
     for (const [name, alias] of ALIASES.filter(([, each]) => isSet(serve, attributeOf(each)))) {
       serve.setOptionValueWithSource(attributeOf(name), serve.getOptionValue(attributeOf(alias)), "config");
@@ -110,6 +120,21 @@ export class OptionSources {
       serve.setOptionValue("secret", await readSecretFile(secretFile));
     }
     if (!isSet(serve, "secret") && secretFile === undefined) this.#spellings.set("secret", variableOf("secret"));
+    for (const variable of unknown) this.#reportUnknown(serve, variable, [...settings.keys()]);
+    refuseEmptySecurity(serve.opts(), empty);
+  }
+
+  /** Other than a misspelled security option, it is only a warning, because scripts and other releases share the prefix. */
+  #reportUnknown(serve: Command, variable: string, names: readonly string[]): void {
+    const security = misspelledSecurity(serve.opts(), variable, names);
+    if (security !== undefined)
+      throw usage(
+        `${variable} matches no option, but resembles a security option: rename it to ${variableOf(security)}, or unset it`,
+      );
+    const meant = meantBy(variable, names);
+    this.#warn(
+      `${variable} is ignored, because it matches no option${meant === undefined ? "" : `: did you mean ${variableOf(meant)}?`}`,
+    );
   }
 
   /** Applies one source. Options that an earlier source has set keep their values. Two names for one option must agree. */
@@ -124,6 +149,11 @@ export class OptionSources {
       this.#applied.push(given);
     }
   }
+}
+
+/** Templates leave unused values empty, so those count as unset, subject to security.ts. An empty secret always fails. */
+function isEmpty({ option, text }: Given): boolean {
+  return text === "" && !["secret", "secret-file"].includes(option.name());
 }
 
 function rivalsOf(option: Option): readonly string[] {

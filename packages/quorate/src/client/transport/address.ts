@@ -1,8 +1,8 @@
 /**
- * Server addresses. The normalized form is host:port for plaintext and https://host:port for TLS. Users may also write http://,
- * and may omit https:// if they pass TLS options.
+ * Server addresses. The normalized form is host:port for plaintext and https://host:port for TLS. Users may also write http://
+ * without TLS options, and may omit https:// with them.
  */
-import { type HostAndPort, parseAddress as parseHostAndPort } from "@quorate/raft/internal";
+import { type HostAndPort, invalid, parseAddress as parseHostAndPort } from "@quorate/raft/internal";
 
 export interface ParsedAddress extends HostAndPort {
   readonly isSecure: boolean;
@@ -20,9 +20,14 @@ export function parseAddress(address: string): ParsedAddress | null {
   return parsed && { isSecure, ...parsed };
 }
 
-/** Converts user input to the form that the other functions expect. It does not validate the address. */
+/** Converts user input to the form that the other functions expect. Throws only if it contradicts the TLS options. */
 export function normalizeAddress(given: string, hasTls: boolean): string {
   const bare = given.trim().replace(/\/$/, "");
+  // The address is left out of the message, because it may contain a password.
+  if (hasTls && bare.startsWith(PLAIN))
+    throw invalid("an endpoint starts with http://, although TLS options are set: write https://, or remove the TLS options", {
+      reason: "conflictingOptions",
+    });
   if (bare.startsWith(PLAIN)) return bare.slice(PLAIN.length);
   return hasTls && !bare.startsWith(SECURE) ? `${SECURE}${bare}` : bare;
 }

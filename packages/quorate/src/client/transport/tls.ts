@@ -2,7 +2,6 @@
 import type { ConnectionOptions } from "node:tls";
 import { checkOptionNames, serverIdentity, TlsCredentials } from "@quorate/raft/internal";
 import type { Log } from "../basics/log.js";
-import { parseAddress } from "./address.js";
 
 /** The CA that a client trusts, and its client certificate. */
 export interface ConnectTlsOptions {
@@ -39,12 +38,4 @@ export function secureOptions(host: string, credentials: TlsCredentials | null):
 export async function renew(credentials: TlsCredentials | null, log: Log): Promise<void> {
   const message = (await credentials?.reloadIfChanged()) ?? null;
   if (message !== null) log.warn(message);
-}
-
-/** `http://` overrides TLS options. That is rarely intended, but released programs may depend on it. */
-export function warnIfPlaintext(address: string, credentials: TlsCredentials | null, log: Log): void {
-  if (credentials === null || parseAddress(address)?.isSecure !== false) return;
-  log.warnOnce(
-    `http://${address} is used without TLS although TLS options are set, so data is sent in plaintext: write https://${address}`,
-  );
 }

@@ -9,8 +9,11 @@ import {
   invalidOption,
   invalidValue,
   isEveryAddress,
+  isLoopbackHost,
+  isUnset,
   parseAddress,
   readMemberOptions,
+  unsetOption,
   validateReplicaOptions,
 } from "@quorate/raft/internal";
 import { authSettingsOf } from "../auth-settings.js";
@@ -30,7 +33,7 @@ export function readServerOptions(given: ServerOptions): ServerOptions {
 }
 
 /** Validates the options before anything is created, and returns the address to listen on for clients. */
-export function checkServerOptions(options: ServerOptions): HostAndPort {
+export function checkServerOptions(options: ServerOptions, hasClientPort = true): HostAndPort {
   if (options.discover === undefined) checkName("name", options.name as string);
   if (typeof options.directory !== "string")
     throw invalidOption(
@@ -40,7 +43,7 @@ export function checkServerOptions(options: ServerOptions): HostAndPort {
       "missingOption",
     );
   checkFields(ROWS, options);
-  checkTlsOptions(options);
+  checkTlsOptions(options, hasClientPort);
   authSettingsOf(options.auth);
   const maxRequestBytes = largestRequestBytes(planMemory(availableMemory(options.memoryBytes)));
   if ((options.maxRequestBytes ?? 0) > maxRequestBytes)
@@ -48,13 +51,16 @@ export function checkServerOptions(options: ServerOptions): HostAndPort {
   const bare = withoutPeerSchemes(options);
   for (const option of ["peerAddress", "listenPeer"] as const) if (bare[option] !== undefined) checkAddress(option, bare[option]);
   if (options.discover !== undefined) checkDiscovery(bare);
-  return checkClientAddress(options);
+  const address = checkClientAddress(options);
+  const listening = options.clientListeners?.map((listener) => listener.address) ?? [address];
+  if (isUnset(options, "clientTls") && listening.some((each) => typeof each !== "string" && !isLoopbackHost(each.host)))
+    throw unsetOption("clientTls");
+  return address;
 }
 
 /** Reports invalid discovery options before a directory is created, even if the member only starts later or in another process. */
 function checkDiscovery(options: ServerOptions): void {
-  // The key of `peerAutoTls` must not count as a secret here, because it authenticates nobody.
-  const node = nodeOptions({ ...options, peerAutoTls: false }, planMemory(availableMemory()), {});
+  const node = nodeOptions(options, planMemory(availableMemory()), {});
   validateReplicaOptions(node as unknown as ReplicaOptions);
 }
 

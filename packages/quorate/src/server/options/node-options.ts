@@ -1,17 +1,11 @@
 /** Derives the options of the Raft node from the server's options and its memory plan. */
 import type { RaftNodeOptions } from "@quorate/raft";
-import { invalidValue } from "@quorate/raft/internal";
+import { invalidValue, PEER_AUTO_TLS_KEY } from "@quorate/raft/internal";
 import { RaftError } from "@quorate/raft/runtime";
 import { KvMachine, type KvMachineOptions } from "../../store/index.js";
 import { type MemoryPlan, SESSION_LIMITS } from "../memory/plan.js";
 import { maxMessageBytesOf } from "./limits.js";
 import { ROWS, type ServerOptions } from "./table.js";
-
-/**
- * The pre-shared key for `peerAutoTls`. It is public, so it proves nothing about a peer, exactly like a self-signed certificate
- * that nobody verifies. The traffic keys come from an ephemeral key exchange, so a passive observer still cannot read anything.
- */
-export const PEER_AUTO_TLS_KEY = "quorate peer auto TLS: a public key that authenticates nobody";
 
 /** The library reports any options that are missing. */
 export function nodeOptions(

@@ -299,11 +299,6 @@ export const SERVER_OPTIONS = {
     default: "10 times --election-ms",
     help: "replace a voter that is unresponsive for this long",
   }),
-  /** Allows `discover` without `secret` or `peerTls`. Anyone who can reach the peer port can then join, and read or change all data. */
-  insecure: option(boolean, {
-    target: "discovery",
-    help: "allow --discover without a secret or peer certificates; anyone who reaches the peer port can join",
-  }),
 
   /** Enables TLS for client connections. Disabled by default. */
   clientTls: option(
@@ -331,7 +326,19 @@ export const SERVER_OPTIONS = {
    * RaftNodeOptions.secret), and does not protect the client port.
    */
   secret: option(opaque<string | readonly string[]>("a string of at least 32 characters, or a list of them"), { target: "node" }),
-  /** Encrypts peer connections without authenticating the peers, like etcd's --peer-auto-tls. Prefer `secret`. Default false. */
+  /**
+   * Lets the peer port listen beyond loopback without `secret` or mandatory `peerTls`. Anyone who can reach the port can then read
+   * and overwrite all data. Default false.
+   */
+  insecure: option(boolean, {
+    flag: "insecure-peers",
+    target: "node",
+    help: "let the peer port listen beyond loopback without a secret or peer certificates; anyone who reaches it can overwrite all data",
+  }),
+  /**
+   * Encrypts peer connections without authenticating the peers, like etcd's --peer-auto-tls. Beyond loopback, it needs `insecure`, so
+   * prefer `secret`. Default false.
+   */
   peerAutoTls: option(boolean, {
     help: "encrypt peer connections without authenticating the peers; a secret does both",
   }),

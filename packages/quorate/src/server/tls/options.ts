@@ -7,7 +7,9 @@ import {
   type HostAndPort,
   invalidOption,
   isEveryAddress,
+  isUnset,
   TlsCredentials,
+  unsetOption,
 } from "@quorate/raft/internal";
 import type { ServerOptions } from "../options/table.js";
 
@@ -43,7 +45,10 @@ export function clientHostOf(options: ServerOptions, listening: HostAndPort): { 
 }
 
 /** Reads the client and peer TLS files early, so that errors use the server's option names and occur before a port is opened. */
-export function checkTlsOptions({ clientTls, peerTls, secret, peerAutoTls, advertiseClient }: ServerOptions): void {
+export function checkTlsOptions(options: ServerOptions, hasClientPort: boolean): void {
+  const { clientTls, peerTls, secret, peerAutoTls, advertiseClient } = options;
+  // The node cannot see this, because it gets a secret for `peerAutoTls`.
+  if (peerAutoTls === true && isUnset(options, "secret")) throw unsetOption("secret");
   if (peerAutoTls === true && (secret ?? peerTls) !== undefined)
     throw conflictingOptions(
       secret === undefined ? "peerTls" : "secret",
@@ -51,7 +56,7 @@ export function checkTlsOptions({ clientTls, peerTls, secret, peerAutoTls, adver
       (name) => `remove ${name("peerAutoTls")}, which authenticates nobody`,
     );
   if (secret !== undefined) checkSecret(secret, peerTls === undefined ? null : "peerTls");
-  if (clientTls !== undefined) {
+  if (clientTls !== undefined && hasClientPort) {
     readCredentials(clientTls);
     if (clientTls.optional !== true && advertiseClient?.startsWith("http://") === true)
       throw invalidOption(
@@ -62,7 +67,7 @@ export function checkTlsOptions({ clientTls, peerTls, secret, peerAutoTls, adver
   }
   if (peerTls === undefined) return;
   const needed = ["certFile", "keyFile", "trustedCaFile"] as const;
-  new TlsCredentials(peerTls, { field: "peerTls", needed, isMember: true });
+  new TlsCredentials(peerTls, { field: "peerTls", needed, isMember: true, clientCaFile: clientTls?.trustedCaFile });
 }
 
 /** `host`: where clients reach this server, if known. */

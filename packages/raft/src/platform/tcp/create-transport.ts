@@ -10,17 +10,21 @@ import { DEFAULT_SETTINGS, timeoutsFor } from "./options.js";
 import { sendProbe } from "./probe.js";
 import { TcpTransport } from "./transport.js";
 
-type TransportOptions = Pick<RaftNodeOptions, "listenAddress" | "electionTimeoutMs" | "tls" | "secret">;
+type TransportOptions = Pick<RaftNodeOptions, "listenAddress" | "electionTimeoutMs" | "tls" | "secret" | "insecure">;
 
 /** `own` is the address at which peers reach the node. Throws a RaftError if an option is invalid. */
-export function createTransport(options: TransportOptions, own: string): TcpTransport {
+export function createTransport(options: TransportOptions, own: string, clientCaFile?: string): TcpTransport {
   const listen = parseAddress(options.listenAddress ?? own);
   if (listen === null) throw invalidValue("listenAddress", options.listenAddress ?? own, "write it as host:port");
   const dialed = isEveryAddress(own) ? null : parseAddress(own);
   return new TcpTransport({
     listen,
     ...timeoutsFor(options.electionTimeoutMs),
-    ...(options.tls !== undefined && { tls: options.tls }),
+    insecure: options.insecure,
+    clientCaFile,
+    ...(options.listenAddress !== undefined && { listenAddress: options.listenAddress }),
+    // These keep an undefined value, which `Exposure` tells from an absent one.
+    ...("tls" in options && { tls: options.tls }),
     ...("secret" in options && { secret: options.secret }),
     ...(dialed !== null && { dialedHost: dialed.host }),
   });

@@ -3,7 +3,7 @@
  * handshake response and receipts (tcp/receipts.ts). A connection is untrusted until its handshake completes, so it is allowed
  * few resources until then.
  */
-import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { type AddressInfo, createServer, isIPv4, type Server, type Socket } from "node:net";
 import { decoding } from "../../core/bytes.js";
 import type { Channel, PeerHello } from "../../runtime/ports.js";
 import { FrameDecoder } from "../../runtime/wire/frame.js";
@@ -23,18 +23,33 @@ import { freeBuffer } from "../process/free-buffer.js";
 import { TLS_FIRST_BYTE } from "../tls/handshakes.js";
 import type { PeerSecurity } from "../tls/peer-security.js";
 import { formatAddress, type HostAndPort, listenErrorText, listenOptions } from "./address.js";
-import { externalAddresses, isLoopbackByName, locate } from "./loopback-name.js";
+import type { Exposure } from "./exposure.js";
+import { externalAddresses, firstRemote, isLoopbackByName, locate } from "./loopback-name.js";
 import { KEEP_ALIVE_DELAY_MS, type TcpContext } from "./options.js";
 import { ReceiptWriter } from "./receipts.js";
 
 /** How long a rejected connection stays open, so that the caller can read the reason. */
 const REFUSAL_LINGER_MS = 1000;
 
-/** Checks that an address is available by listening on it briefly. */
-export function checkListening(listen: HostAndPort, done: (error: Error | null) => void): void {
+/** Checks that an address is available, and that `exposure` allows it, by listening on it briefly. */
+export function checkListening(listen: HostAndPort, done: (error: Error | null) => void, exposure?: Exposure): void {
   const server = createServer((socket) => socket.destroy());
-  server.once("error", (error) => done(new Error(listenErrorText(error, listen), { cause: error })));
-  server.listen({ ...listenOptions(listen), exclusive: true }, () => server.close(() => done(null)));
+  bind(server, listen, exposure, (error) => (error === null ? server.close(() => done(null)) : done(error)));
+}
+
+/** A name is judged by the address that was bound, before any connection is accepted. After an error, the server is closed. */
+function bind(server: Server, listen: HostAndPort, exposure: Exposure | undefined, done: (error: Error | null) => void): void {
+  const objectionTo = (ip: string): Error | null => exposure?.objectionTo(ip, formatAddress(listen)) ?? null;
+  // An IPv6 address has many spellings, so only its bound form shows that it is loopback.
+  const early = isIPv4(listen.host) || listen.host === "::" ? objectionTo(listen.host) : null;
+  if (early !== null) return process.nextTick(done, early);
+  const failed = (error: Error): void => done(new Error(listenErrorText(error, listen), { cause: error }));
+  server.once("error", failed).listen({ ...listenOptions(listen), exclusive: true }, () => {
+    server.off("error", failed);
+    const objection = objectionTo((server.address() as AddressInfo).address);
+    if (objection === null) done(null);
+    else server.close(() => done(objection));
+  });
 }
 
 interface Greeted {
@@ -90,24 +105,40 @@ export class TcpListener {
     return typeof address === "object" ? (address?.port ?? null) : null;
   }
 
-  start(listening: () => void): void {
-    this.#server.on("error", (error) => {
-      if (this.#isStarting) {
-        this.#isStarting = false;
-        if (this.#closing !== null) return this.#closing();
-        this.#context.handler.failed(new Error(listenErrorText(error, this.#listen), { cause: error }));
-      } else if (this.#closing === null) {
-        // Accepting one connection failed, for example with EMFILE. Existing connections are unaffected.
-        this.#context.warn("accept", `a connection to ${formatAddress(this.#listen)} could not be accepted: ${error.message}`);
-      }
-    });
-    this.#server.listen({ ...listenOptions(this.#listen), exclusive: true }, () => {
+  /** `peers` are the addresses of the other members. */
+  start(peers: readonly string[], listening: () => void): void {
+    const finish = (error: Error | null): void => {
       this.#isStarting = false;
-      if (this.#closing !== null) return void this.#server.close(this.#closing);
+      if (this.#closing !== null) return this.close(this.#closing);
+      if (error === null) listening();
+      else this.#context.handler.failed(error);
+    };
+    bind(this.#server, this.#listen, this.#context.exposure, (error) => {
+      if (error !== null) return finish(error);
+      // Accepting one connection can fail, for example with EMFILE. Existing connections are unaffected.
+      this.#server.on("error", ({ message }) =>
+        this.#context.warn("accept", `a connection to ${formatAddress(this.#listen)} could not be accepted: ${message}`),
+      );
       const { address } = this.#server.address() as AddressInfo;
       if (isLoopbackByName(this.#listen.host, address)) this.#onlyLoopback = address;
-      listening();
+      this.checkPeers(peers, finish);
     });
+  }
+
+  /** Reports an error if one of these peers is remote, although the node's name confines it to loopback. */
+  checkPeers(addresses: readonly string[], done: (error: Error | null) => void): void {
+    const { exposure, settings } = this.#context;
+    if (this.#onlyLoopback === null || !exposure.isConfined || exposure.isExplicit || addresses.length === 0) return done(null);
+    void firstRemote(addresses, settings.handshakeTimeoutMs).then((remote) =>
+      done(remote === undefined ? null : this.#refusalOf(remote)),
+    );
+  }
+
+  #refusalOf(peerAddress: string): Error {
+    return this.#context.exposure.refusal(
+      `${this.#listen.host} resolves to the loopback address ${this.#onlyLoopback}, which ${peerAddress} cannot reach, so the peer port would have to listen beyond loopback`,
+      (name) => `. If a proxy forwards peer connections to loopback, set ${name("listenPeer")} to that address instead`,
+    );
   }
 
   /** Makes sure that the peer at this address can connect to this node. */
@@ -122,6 +153,9 @@ export class TcpListener {
           `${this.#listen.host} resolves to the loopback address ${loopback}, and the peer ${peerAddress} does not resolve, so this ` +
             "node listens only on loopback: if it has peers on other machines, correct the hosts file or set the address to listen on",
         );
+      const { isConfined, isExplicit } = this.#context.exposure;
+      // The peer's name did not resolve at startup, or another member has added the peer.
+      if (isConfined) return isExplicit ? undefined : this.#context.warn("loopback only", this.#refusalOf(peerAddress).message);
       this.#onlyLoopback = null;
       const hosts = externalAddresses();
       for (const host of hosts) this.#listenAlsoOn(host);
@@ -150,14 +184,14 @@ export class TcpListener {
     this.#closing = done;
     for (const connection of [...this.#pending, ...this.#greeted.values()]) this.#drop(connection);
     for (const server of this.#externalServers) server.close();
-    // A DNS lookup cannot be canceled, so if the server is still starting, its first event completes the close.
+    // A DNS lookup cannot be canceled, so if the server is still starting, `start` completes the close.
     if (!this.#isStarting) this.#server.close(() => done());
   }
 
   // ---- One connection ----
 
   #connected(socket: Socket): void {
-    if (this.#closing !== null) return void socket.destroy();
+    if (this.#isStarting || this.#closing !== null) return void socket.destroy();
     const [oldest] = this.#pending;
     if (this.#pending.size >= this.#context.settings.maxUnauthenticated && oldest !== undefined) this.#drop(oldest);
     const connection: Connection = {

@@ -3,7 +3,8 @@
  * loopback, while its peers resolve the same name to the machine's real address.
  *
  * The same setup is deliberate when a whole cluster runs on one machine, and such a cluster must not be exposed. The node therefore
- * listens on the machine's other addresses only once it has a peer that is not on loopback.
+ * listens on the machine's other addresses only once it has a peer that is not on loopback, and only if exposure.ts allows that.
+ * Otherwise it refuses such a peer.
  */
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -17,12 +18,17 @@ export function isLoopbackByName(host: string, boundIp: string): boolean {
 }
 
 /** A name that does not resolve is not remote, because a typo or a failed lookup must not expose a cluster on one machine. */
-export async function locate(address: string): Promise<"local" | "remote" | "unresolved"> {
+export async function locate(address: string, timeoutMs?: number): Promise<"local" | "remote" | "unresolved"> {
   const target = parseAddress(address);
   if (target === null || isEveryAddress(address)) return "local";
-  const [found] = await resolveName(target.host).catch(() => []);
+  const [found] = await resolveName(target.host, timeoutMs).catch(() => []);
   if (found === undefined) return "unresolved";
   return isLoopback(found.address) ? "local" : "remote";
+}
+
+export async function firstRemote(addresses: readonly string[], timeoutMs: number): Promise<string | undefined> {
+  const locations = await Promise.all(addresses.map((address) => locate(address, timeoutMs)));
+  return addresses[locations.indexOf("remote")];
 }
 
 /** Link-local IPv6 addresses are left out, because a name does not resolve to them. */

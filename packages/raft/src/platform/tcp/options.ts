@@ -4,6 +4,7 @@ import type { Hello, PeerHello, TransportHandler } from "../../runtime/ports.js"
 import { DEFAULT_MAX_FRAME_BYTES } from "../../runtime/wire/frame.js";
 import type { PeerSecurity } from "../tls/peer-security.js";
 import type { HostAndPort } from "./address.js";
+import type { Exposure } from "./exposure.js";
 
 const MEBIBYTE = 1024 * 1024;
 
@@ -39,6 +40,12 @@ export interface TcpTransportOptions extends Partial<TcpSettings> {
   readonly tls?: PeerTlsOptions;
   /** Enables TLS with a pre-shared key instead of certificates. */
   readonly secret?: string | readonly string[] | undefined;
+  /** Allows listening beyond loopback without authentication. */
+  readonly insecure?: boolean | undefined;
+  /** The option that `listen` comes from, if the program has set it. */
+  readonly listenAddress?: string;
+  /** The CA file of the same member's client port. See tls/shared-ca.ts. */
+  readonly clientCaFile?: string | undefined;
   /** The host that peers use to reach this node. If it is set, the node checks that its own certificate lists it. */
   readonly dialedHost?: string;
 }
@@ -49,6 +56,7 @@ export interface TcpContext {
   readonly handler: TransportHandler;
   /** Null if there are neither certificates nor a secret. */
   readonly tls: PeerSecurity | null;
+  readonly exposure: Exposure;
   /** The node's hello, with this transport's process ID. */
   hello(): Hello;
   /** Records that data was read from a connection. */

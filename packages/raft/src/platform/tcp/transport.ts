@@ -14,6 +14,7 @@ import { ProbeRefused } from "../../runtime/ports.js";
 import { decodeIdentity, IDENTIFY } from "../../runtime/wire/handshake.js";
 import { freeBuffer } from "../process/free-buffer.js";
 import { type PeerSecurity, peerSecurityOf } from "../tls/peer-security.js";
+import { Exposure } from "./exposure.js";
 import { TcpLink } from "./link.js";
 import { checkListening, TcpListener } from "./listener.js";
 import { DEFAULT_SETTINGS, type TcpContext, type TcpSettings, type TcpTransportOptions } from "./options.js";
@@ -24,8 +25,6 @@ export type { TcpTransportOptions } from "./options.js";
 
 const OPTIONAL_TLS =
   "members without TLS are accepted too, so nothing is protected yet: once all members have certificates, restart each without this option (--tls-optional, or peerTls.optional in a program)";
-const UNSET_SECRET =
-  "the option secret is undefined (is an environment variable unset?), so peer connections are neither encrypted nor authenticated";
 
 /** While a peer is slow to read, at most this many buffers wait to be freed. Others are left to the garbage collector. */
 const MAX_UNFREED = 8;
@@ -40,7 +39,7 @@ export class TcpTransport implements Transport {
   readonly #settings: TcpSettings;
   readonly #listen: TcpTransportOptions["listen"];
   readonly #tls: PeerSecurity | null;
-  readonly #isSecretUnset: boolean;
+  readonly #exposure: Exposure;
   #stopWatchingTls: () => void = () => undefined;
   readonly #limiter = new WarningLimiter(() => performance.now());
   /** The peers to dial once the node is listening. */
@@ -62,8 +61,8 @@ export class TcpTransport implements Transport {
   constructor(options: TcpTransportOptions) {
     this.#settings = { ...DEFAULT_SETTINGS, ...options };
     this.#listen = options.listen;
-    this.#tls = peerSecurityOf(options, options.dialedHost);
-    this.#isSecretUnset = this.#tls === null && "secret" in options;
+    this.#tls = peerSecurityOf(options, options.dialedHost, options.clientCaFile);
+    this.#exposure = new Exposure(options);
   }
 
   /** The listening port, or null before `listening` and after `close`. */
@@ -72,7 +71,12 @@ export class TcpTransport implements Transport {
   }
 
   check(callback: (error: Error | null) => void): void {
-    checkListening(this.#listen, callback);
+    checkListening(this.#listen, callback, this.#exposure);
+  }
+
+  checkPeers(addresses: readonly string[], callback: (error: Error | null) => void): void {
+    if (this.#listener === null) callback(null);
+    else this.#listener.checkPeers(addresses, callback);
   }
 
   start(handler: TransportHandler): void {
@@ -81,6 +85,7 @@ export class TcpTransport implements Transport {
       settings: this.#settings,
       handler,
       tls: this.#tls,
+      exposure: this.#exposure,
       hello: () => ({ ...handler.hello(), processId }),
       noteRead: () => {
         this.#readActivity = true;
@@ -94,9 +99,9 @@ export class TcpTransport implements Transport {
     };
     if (this.#tls !== null) this.#stopWatchingTls = this.#tls.watch((message) => context.warn(message, message));
     if (this.#tls?.isOptional === true) context.warn("optional TLS", OPTIONAL_TLS);
-    if (this.#isSecretUnset) context.warn("unset secret", UNSET_SECRET);
     this.#listener = new TcpListener(context, this.#listen);
-    this.#listener.start(() => {
+    const addresses = this.#wanted.map(({ address }) => address);
+    this.#listener.start(addresses, () => {
       this.#dialing = context;
       handler.listening();
       this.#dialWanted();

@@ -120,6 +120,15 @@ export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate
   return (IS_DENO && hasRareSignature(certificate.raw, issuer.publicKey)) || certificate.verify(issuer.publicKey);
 }
 
+export function mayHaveIssued(issuer: X509Certificate, certificate: X509Certificate): boolean {
+  try {
+    return isIssuedBy(certificate, issuer);
+  } catch {
+    // The runtime's TLS library may support an algorithm that its `X509Certificate` does not.
+    return true;
+  }
+}
+
 /** On Deno, `subject` and `issuer` throw for a T61String or BMPString that is not ASCII, and TLS compares the names' bytes. */
 function namesIssuer(certificate: X509Certificate, issuer: X509Certificate): boolean {
   return IS_DENO ? namesOf(certificate).issuer === namesOf(issuer).subject : certificate.issuer === issuer.subject;

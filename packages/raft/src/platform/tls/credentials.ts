@@ -16,6 +16,7 @@ import {
   type TlsMaterial,
   type TlsTexts,
 } from "./files.js";
+import { ClientAuthorities } from "./shared-ca.js";
 import { expiringSoon, type Fault, faultsOf, type Remark } from "./validity.js";
 
 export interface CredentialsOptions {
@@ -25,6 +26,8 @@ export interface CredentialsOptions {
   readonly needed?: readonly FileOption[];
   /** Whether the certificate belongs to a member, and so must be valid for both server and client authentication. */
   readonly isMember?: boolean;
+  /** For a member: the CA file of its client port. See shared-ca.ts. */
+  readonly clientCaFile?: string | undefined;
   /** The host name or IP address that others use to reach this side, which the certificate should list. */
   readonly host?: string;
   /** How long the files may be inconsistent before a warning is emitted. Default 10,000. */
@@ -40,6 +43,7 @@ const REPEAT_AFTER_MS = 86_400_000;
 export class TlsCredentials {
   readonly #files: RestrictedTlsFiles;
   readonly #options: CredentialsOptions & { readonly field: string; readonly isMember: boolean; readonly patienceMs: number };
+  readonly #clients: ClientAuthorities | null;
   #material: TlsMaterial;
   /** The content of the files in use. */
   #used: string;
@@ -52,9 +56,10 @@ export class TlsCredentials {
   /** Reads the files. If one is invalid, throws a RaftError (`invalidArgument`) that names the file and the problem. */
   constructor(files: RestrictedTlsFiles, options: CredentialsOptions = {}) {
     this.#options = { field: "tls", isMember: false, patienceMs: 10_000, ...options };
-    const { field, isMember, needed = [] } = this.#options;
+    const { field, isMember, needed = [], clientCaFile } = this.#options;
     checkTlsFiles(field, files, needed);
     this.#files = files;
+    this.#clients = clientCaFile === undefined ? null : new ClientAuthorities(clientCaFile);
     const read = (option: FileOption): string | null => {
       const file = files[option];
       if (file === undefined) return null;
@@ -65,7 +70,7 @@ export class TlsCredentials {
       }
     };
     const texts = { certFile: read("certFile"), keyFile: read("keyFile"), trustedCaFile: read("trustedCaFile") };
-    this.#material = materialOf(field, files, texts, isMember);
+    this.#material = materialOf(field, files, texts, isMember, this.#clients);
     this.#used = JSON.stringify(texts);
   }
 
@@ -79,16 +84,18 @@ export class TlsCredentials {
     return this.#material.authorities;
   }
 
-  /** The policy's reason to reject the other side's verified certificate, or null. */
+  /** The reason to reject the other side's verified certificate, or null. */
   objectionTo(certificate: X509Certificate): string | null {
     const judge = this.#files.policy?.judge;
-    if (judge === undefined) return null;
+    if (judge === undefined && this.#clients === null) return null;
     const chain = [certificate];
     for (let issuer = certificate.issuerCertificate; issuer !== undefined; issuer = issuer.issuerCertificate) {
       if (chain.includes(issuer)) break;
       chain.push(issuer);
     }
-    return judge(chain.map(({ raw }) => raw));
+    const objection = this.#clients?.objectionTo(chain, this.authorities) ?? null;
+    if (objection !== null) return `its certificate ${objection}`;
+    return judge === undefined ? null : judge(chain.map(({ raw }) => raw));
   }
 
   /** Reloads the files if they have changed. Resolves with a warning for the operator, or null. */
@@ -115,7 +122,7 @@ export class TlsCredentials {
       const texts = await this.#read();
       const held = JSON.stringify(texts);
       if (held !== this.#used) {
-        this.#material = this.#checkNoWorse(materialOf(field, this.#files, texts, isMember));
+        this.#material = this.#checkNoWorse(materialOf(field, this.#files, texts, isMember, this.#clients));
         this.#used = held;
       }
       this.#brokenSince = null;

@@ -7,10 +7,12 @@ import { createSecureContext, type SecureContextOptions } from "node:tls";
 import type { RaftError } from "../../runtime/api/errors.js";
 import { invalid, invalidOption, shown, shownPath } from "../../runtime/api/given-options.js";
 import type { TlsPolicy } from "../../runtime/api/node-options.js";
+import { refuseUnsetFields } from "../../runtime/api/unset-security.js";
 import { isIssuedBy } from "./chain.js";
 import { UNSUPPORTED_ALGORITHM } from "./error-texts.js";
 import { extensionsOf, MALFORMED, Usage } from "./extensions.js";
 import { certificatesIn, privateKeyIn } from "./pem.js";
+import type { ClientAuthorities } from "./shared-ca.js";
 
 /** The paths of the PEM files for TLS. */
 export interface TlsFiles {
@@ -61,6 +63,7 @@ export function checkTlsFiles(field: string, files: TlsFiles, needed: readonly F
       { reason: "missingOption", option: `${field}.${missing}` },
     );
   }
+  refuseUnsetFields(field, files);
 }
 
 const WANTED: Readonly<Record<FileOption, string>> = {
@@ -75,7 +78,13 @@ export function invalidFile(field: string, files: TlsFiles, option: FileOption, 
 }
 
 /** Parses and validates the files' contents. Throws a RaftError that names the file and the problem. */
-export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsTexts, isMember: boolean): TlsMaterial {
+export function materialOf(
+  field: string,
+  files: RestrictedTlsFiles,
+  texts: TlsTexts,
+  isMember: boolean,
+  clients: ClientAuthorities | null,
+): TlsMaterial {
   const wrong = (option: FileOption, clause: string): Error => invalidFile(field, files, option, clause);
   const read = <Content>(option: FileOption, parse: (text: string) => Content): Content | null => {
     const text = texts[option];
@@ -101,7 +110,10 @@ export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsT
   if (key !== null && own === undefined)
     throw wrong("keyFile", `which is not the key of a certificate in ${shownPath(files.certFile)}`);
   const isTrusted = (): boolean => authorities === null || chainsTo(chain, authorities, isIssued);
-  const unfit = isMember && own !== undefined ? whyUnfitForPeers(files, own, isTrusted) : null;
+  const unfit =
+    isMember && own !== undefined
+      ? (whyUnfitForPeers(files, own, isTrusted) ?? clients?.objectionTo(chain, authorities ?? []) ?? null)
+      : null;
   if (unfit !== null && files.policy?.allowsUnfitCertificate !== true) throw wrong("certFile", `whose certificate ${unfit}`);
   const { minVersion, maxVersion, ciphers } = files.policy ?? {};
   const options: SecureContextOptions = {

@@ -29,7 +29,11 @@ export interface PeerSecurity {
  * Returns the peer security that the options ask for, or null for plaintext. `host` is the host that peers use to reach this
  * member, if known. Throws a RaftError if the options or their files are invalid.
  */
-export function peerSecurityOf({ tls, secret }: Pick<RaftNodeOptions, "tls" | "secret">, host?: string): PeerSecurity | null {
+export function peerSecurityOf(
+  { tls, secret }: Pick<RaftNodeOptions, "tls" | "secret">,
+  host?: string,
+  clientCaFile?: string,
+): PeerSecurity | null {
   if (secret !== undefined) return new PeerSecret(checkSecret(secret, tls === undefined ? null : "tls"));
-  return tls === undefined ? null : new PeerTls(tls, host);
+  return tls === undefined ? null : new PeerTls(tls, host, clientCaFile);
 }

@@ -18,11 +18,12 @@ export class PeerTls implements PeerSecurity {
   readonly acceptor: TlsAcceptor;
 
   /** `host` is the host that peers use to reach this member. Throws a RaftError if the files are invalid. */
-  constructor({ optional = false, ...files }: PeerTlsOptions, host?: string) {
+  constructor({ optional = false, ...files }: PeerTlsOptions, host?: string, clientCaFile?: string) {
     this.isOptional = optional;
     this.credentials = new TlsCredentials(files, {
       needed: ["certFile", "keyFile", "trustedCaFile"],
       isMember: true,
+      clientCaFile,
       ...(host !== undefined && { host }),
     });
     this.acceptor = new TlsAcceptor({

@@ -4,7 +4,7 @@
  * verified its certificate in a full handshake, with the same issuers, of which the same ones were trusted.
  */
 import { createHash, type X509Certificate } from "node:crypto";
-import { isAmong, isIssuedBy } from "./chain.js";
+import { isAmong, mayHaveIssued } from "./chain.js";
 
 /** About 10 MB. A caller whose entry was evicted must repeat the full handshake. */
 const MAX_VERIFIED_CHAINS = 100_000;
@@ -49,13 +49,4 @@ function digestOf(chain: readonly X509Certificate[], authorities: readonly X509C
   return createHash("sha256")
     .update([own, ...issuers.sort()].join())
     .digest("base64");
-}
-
-function mayHaveIssued(issuer: X509Certificate, certificate: X509Certificate): boolean {
-  try {
-    return isIssuedBy(certificate, issuer);
-  } catch {
-    // The runtime's TLS library may support an algorithm that its `X509Certificate` does not.
-    return true;
-  }
 }

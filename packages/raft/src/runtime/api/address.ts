@@ -22,10 +22,15 @@ export function formatAddress({ host, port }: HostAndPort): string {
 }
 
 export function isLoopback(ip: string): boolean {
-  return ip === "::1" || /^(::ffff:)?127\./.test(ip);
+  return ip === "::1" || /^(::ffff:)?127(\.\d+){3}$/.test(ip);
 }
 
 /** Whether the name is meant to resolve to a loopback address (RFC 6761, section 6.3, and the usual entries of a hosts file). */
 export function isLocalhost(name: string): boolean {
   return /(^|\.|^ip6-)(localhost|loopback)(\.localdomain)?\.?$/i.test(name);
+}
+
+/** Whether a host is known to be on loopback without a DNS lookup. */
+export function isLoopbackHost(host: string): boolean {
+  return isLoopback(host) || isLocalhost(host);
 }

@@ -81,9 +81,11 @@ export function resolveAliases<Options>(
   const options: Record<string, unknown> = {
     ...readMemberOptions(call, given, [...names, ...aliases.map(([common]) => common)], needed),
   };
-  const unset = aliases.filter(([, original]) => options[original] === undefined);
-  const usesCommonNames = unset.some(([common]) => options[common] !== undefined);
-  for (const [common, original] of aliases) {
+  const unset = aliases.filter(
+    ([common, original]) => options[original] === undefined && (common in options || !(original in options)),
+  );
+  const usesCommonNames = unset.some(([common]) => common in options);
+  for (const [common, original] of aliases.filter(([each]) => each in options)) {
     const value = options[common];
     delete options[common];
     if (options[original] === undefined) options[original] = value;

@@ -22,7 +22,7 @@ export interface PeerTlsOptions {
   readonly trustedCaFile: string;
   /**
    * Also accepts plaintext connections, and falls back to plaintext for peers without TLS. Use this only while migrating a
-   * cluster to TLS. Default false.
+   * cluster to TLS. It authenticates nobody, so beyond loopback it needs `insecure`. Default false.
    */
   readonly optional?: boolean;
   /** Further restrictions on peer connections. */
@@ -92,11 +92,17 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
   readonly tls?: PeerTlsOptions;
   /**
    * A random string that all members share, such as the output of `openssl rand -hex 32`. It encrypts and authenticates peer
-   * connections without certificates, and cannot be combined with `tls`. At least 32 characters.
+   * connections without certificates, and cannot be combined with `tls`. At least 32 characters. A peer port beyond loopback needs
+   * one of the two, or `insecure`.
    *
    * To rotate it, pass several secrets, as a list or separated by commas. The node connects with the first and accepts all.
    */
   readonly secret?: string | readonly string[] | undefined;
+  /**
+   * Lets the peer port listen beyond loopback without `secret` or mandatory `tls`. Anyone who can reach the port can then read and
+   * overwrite all data. Default false.
+   */
+  readonly insecure?: boolean | undefined;
   /** Receives elections, snapshots, warnings and failures. By default, the node logs nothing. */
   readonly logger?: NodeLogger | undefined;
   /**

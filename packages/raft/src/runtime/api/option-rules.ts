@@ -1,7 +1,7 @@
 /**
  * The one rule for every options object:
  *
- * 1. An option that is undefined or null is not set.
+ * 1. An option that is undefined or null is not set. Security options are stricter (unset-security.ts).
  * 2. A valid value is used. So is a value that can only mean one valid value, such as "5000" from an environment variable.
  * 3. Any other value, and any unknown key, is an error that says what is valid.
  */
@@ -46,6 +46,7 @@ export function readOptions<Options extends object>(
   for (const [option, rule] of Object.entries(rules)) {
     // The option may be inherited, as is a getter or a method of a configuration class.
     const value: unknown = Reflect.get(given, option);
+    if (value === undefined && option in given) read[option] = undefined;
     if (value === undefined || (value === null && !rule.accepts(null))) continue;
     read[option] = rule === FUNCTION && typeof value === "function" ? value.bind(given) : readOption(path + option, rule, value);
   }

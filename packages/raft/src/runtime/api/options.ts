@@ -99,6 +99,7 @@ const NON_NUMERIC_OPTIONS: { readonly [Name in Exclude<keyof RaftNodeOptions, ke
   leases: true,
   tls: true,
   secret: true,
+  insecure: true,
   logger: true,
   localSocket: true,
 };
@@ -227,7 +228,7 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   }
   if (options.secret !== undefined) checkSecret(options.secret, options.tls === undefined ? null : "tls");
   checkText("directory", options.directory);
-  for (const field of ["join", "leases", "localSocket"] as const) readOption(field, SWITCH, options[field] ?? false);
+  for (const field of ["join", "leases", "localSocket", "insecure"] as const) readOption(field, SWITCH, options[field] ?? false);
   if ((options.logger ?? null) !== null) readOption("logger", LOGGER, options.logger);
   if (options.directory === "") throw invalidOption("directory", "", "is empty: set it to this node's data directory");
   const numbers = checkNumbers(options);

@@ -7,6 +7,13 @@ const MAX_SECRETS = 8;
 const GENERATE_HINT = "generate one with: openssl rand -hex 32";
 
 /**
+ * The pre-shared key for a server's `peerAutoTls`. It is public, so it proves nothing about a peer, exactly like a self-signed
+ * certificate that nobody verifies. The traffic keys come from an ephemeral key exchange, so a passive observer still cannot read
+ * anything.
+ */
+export const PEER_AUTO_TLS_KEY = "quorate peer auto TLS: a public key that authenticates nobody";
+
+/**
  * Returns the individual secrets, or throws a RaftError. `tlsOption` is the name of the peer TLS option if that is set too, and
  * null otherwise.
  */

@@ -1,6 +1,6 @@
 /** The options of a replica that finds its peers by discovery, and their validation. */
 import { encodeUtf8 } from "../../core/utf8.js";
-import { checkOptionNames, conflictingOptions, invalidOption, invalidValue } from "../api/given-options.js";
+import { checkOptionNames, conflictingOptions, invalidValue } from "../api/given-options.js";
 import type { PeerOptions } from "../api/member-options.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
 import { readOption, SWITCH } from "../api/option-rules.js";
@@ -42,8 +42,6 @@ export interface DiscoveryOptions {
   readonly zone?: string | undefined;
   /** How long a voter must be unresponsive before a standby replaces it. Default: 10 election timeouts. */
   readonly replaceAfterMs?: number | undefined;
-  /** Allows discovery without `secret` or peer TLS. Anyone who can reach the peer port can then join and read or change all data. */
-  readonly insecure?: boolean | undefined;
 }
 
 /** Options for `openReplica`. */
@@ -67,7 +65,6 @@ const NAMES = Object.keys({
   minVoters: true,
   zone: true,
   replaceAfterMs: true,
-  insecure: true,
 } satisfies { readonly [Name in keyof DiscoveryOptions | "name"]-?: true });
 
 export const REPLICA_OPTION_NAMES = [...OPTION_NAMES, ...NAMES];
@@ -105,7 +102,6 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
   const {
     expect = 3,
     bootstrap = true,
-    insecure = false,
     voters = Number.isInteger(expect) && expect >= 5 ? 5 : 3,
     minVoters = 1,
     replaceAfterMs,
@@ -122,21 +118,13 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
     checkAddress("address", address);
     checkReachable("address", address);
   }
-  for (const [field, value] of Object.entries({ bootstrap, insecure })) readOption(field, SWITCH, value);
+  readOption("bootstrap", SWITCH, bootstrap);
   checkRange("expect", expect, 1, 64);
   if (![1, 3, 5, 7].includes(voters)) throw invalidValue("voters", voters, "it must be 1, 3, 5 or 7");
   checkRange("minVoters", minVoters, 1, voters);
 
   // The node's identity is not known yet, so its other options are validated with a stand-in.
   const node = checkNodeOptions({ ...own, id: name, cluster: [{ name, address: "localhost:1" }] }, "openReplica");
-  if (!insecure && own.secret === undefined && (own.tls === undefined || own.tls.optional === true))
-    throw invalidOption(
-      "discover",
-      undefined,
-      (named) =>
-        `lets any process that reaches the peer port join the cluster, so it needs authentication: set ${named("secret")} (generate one with \`openssl rand -hex 32\`) or mandatory peer TLS, or set ${named("insecure")} on a trusted network`,
-      "missingOption",
-    );
   const { electionTimeoutMs, clusterToken, leases } = node;
   if (replaceAfterMs !== undefined) checkRange("replaceAfterMs", replaceAfterMs, electionTimeoutMs, DAY_MS);
   return {

@@ -64,6 +64,7 @@ export class PeerPort {
       takeReadActivity: transport.takeReadActivity.bind(transport),
       ...(transport.free !== undefined && { free: transport.free.bind(transport) }),
       ...(transport.identify !== undefined && { identify: transport.identify.bind(transport) }),
+      ...(transport.checkPeers !== undefined && { checkPeers: transport.checkPeers.bind(transport) }),
       close: (done) => this.close(done),
     };
   }

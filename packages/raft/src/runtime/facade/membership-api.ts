@@ -5,7 +5,7 @@ import { optionsOf } from "../api/node-call-options.js";
 import { listOf, readOption, readOptions, recordLike, STRING } from "../api/option-rules.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
-import { unknownOutcome } from "../group/outcomes.js";
+import { notExecuted, unknownOutcome } from "../group/outcomes.js";
 import type { SubmitChange } from "../group/requests.js";
 import { contextsOf } from "../ports.js";
 import { promised, rejecting } from "./promised.js";
@@ -24,8 +24,18 @@ export function membershipApi(node: Group, changeMembers: SubmitChange): Members
     const report = onProgress && ((progress: MembershipProgress) => scope.runInAsyncScope(onProgress, undefined, progress));
     const asked = { expectedIndex, timeoutMs, onProgress: report, untilCommitted: waitFor === "committed", force };
     return promised(node, signal, (settle) => {
-      const abandon = changeMembers(wanted, asked, settle);
-      return () => abandon?.(unknownOutcome("aborted", "the signal was aborted; the change is still in progress"));
+      let isAborted = false;
+      let abandon = (): void => {
+        isAborted = true;
+        settle(notExecuted("aborted", "the signal was aborted before the request was made"), null);
+      };
+      node.hostProcess.checkPeers(addressesIn(wanted), (refusal) => {
+        if (isAborted) return;
+        if (refusal !== null) return settle(refusal, null);
+        const stop = changeMembers(wanted, asked, settle);
+        abandon = () => stop?.(unknownOutcome("aborted", "the signal was aborted; the change is still in progress"));
+      });
+      return () => abandon();
     });
   }
 
@@ -51,6 +61,11 @@ export function membershipApi(node: Group, changeMembers: SubmitChange): Members
     cancel: rejecting((options) => change({ kind: "cancel" }, options)),
     wait: rejecting((options) => change({ kind: "wait" }, options)),
   };
+}
+
+function addressesIn(wanted: WantedChange): readonly string[] {
+  if (wanted.kind === "readdress") return [wanted.address];
+  return wanted.kind === "members" ? [...(wanted.add ?? []), ...(wanted.addLearners ?? [])].map(({ address }) => address) : [];
 }
 
 function namesIn(names: string | readonly string[]): readonly string[] {

@@ -56,6 +56,7 @@ export interface GroupProcess extends ProcessServices {
   readonly firstStorage: NodeStorage | null;
   /** True if the `onEvent` listeners of its groups write to the application's logger. */
   hasLogger?: boolean;
+  checkPeers(addresses: readonly string[], done: (error: RaftError | null) => void): void;
   storageOf(group: StoredGroup): Task<NodeStorage>;
   giveUpDirectory(group: Pick<Group, "number">, done: () => void): void;
   begin(group: Group, loaded: LoadedState<StateMachine>): void;

@@ -3,7 +3,7 @@
  * address that leads to the same member, as with an alias or a proxy, is correct. group/status/hazards.ts warns of the others.
  */
 
-import { isLocalhost, isLoopback, parseAddress } from "../api/address.js";
+import { isLoopbackHost, parseAddress } from "../api/address.js";
 import { isEveryAddress } from "../api/reachable-address.js";
 import { memberOf } from "../member-id.js";
 import type { Hello, Occupant, Transport } from "../ports.js";
@@ -46,7 +46,7 @@ export class AnnouncedAddresses {
     const announced = parseAddress(address);
     if (announced === null || address === dialedAt || isEveryAddress(address)) return;
     // Loopback with the dialed port is no sign of a proxy or a tunnel, so it is a mistake at any time.
-    const isLocal = isLoopback(announced.host) || isLocalhost(announced.host);
+    const isLocal = isLoopbackHost(announced.host);
     if (isLocal && announced.port === parseAddress(dialedAt)?.port) this.#check({ ...announcement, maySpread: () => true });
     else this.#checkAfter(FIRST_CHECK_TIMEOUTS, announcement);
   }

@@ -1,5 +1,5 @@
 /** The process as its transport sees it: the handshake, and connections that open and close. Payloads go on to router.ts. */
-import { RaftError } from "../api/errors.js";
+import { asOpeningError } from "../api/given-options.js";
 import { isEveryAddress } from "../api/reachable-address.js";
 import { hexadecimal } from "../cluster-id.js";
 import { memberOf } from "../member-id.js";
@@ -36,7 +36,7 @@ export class TransportEvents implements TransportHandler {
   }
 
   failed(error: Error): void {
-    for (const group of this.#parts.groups.all) group.networkFailed(asAddressError(error));
+    for (const group of this.#parts.groups.all) group.networkFailed(asOpeningError("address", error));
   }
 
   // ---- The handshake ----
@@ -137,8 +137,4 @@ export class TransportEvents implements TransportHandler {
   progressed(hello: PeerHello, direction: "inbound" | "outbound", bytes?: number): void {
     this.#parts.router.progressed(hello, direction, bytes);
   }
-}
-
-export function asAddressError(error: Error): RaftError {
-  return new RaftError("address", error.message, { outcome: "not-executed", retry: "never", cause: error });
 }

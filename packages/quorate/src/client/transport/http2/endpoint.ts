@@ -11,7 +11,7 @@ import { detached } from "@quorate/raft/internal";
 import { type Log, PROCESS_LOG } from "../../basics/log.js";
 import { parseAddress, urlOf } from "../address.js";
 import { CallCode, CallError, HttpError, type StreamListener } from "../channel.js";
-import { renew, warnIfPlaintext } from "../tls.js";
+import { renew } from "../tls.js";
 import { verdictOf } from "../verdicts.js";
 import { askRefusal } from "./ask-refusal.js";
 import type { Http2Call } from "./call.js";
@@ -90,7 +90,6 @@ export class Endpoint {
   /** The address must be normalized (see address.ts). */
   constructor(address: string, options: EndpointOptions = {}) {
     const { connectTimeoutMs = 2000, needsLeader = true, credentials = null, openSocket, log = PROCESS_LOG } = options;
-    warnIfPlaintext(address, credentials, log);
     this.#log = log;
     this.address = address;
     this.#credentials = credentials;

@@ -1,0 +1,29 @@
+/**
+ * A security option that is present but has no value usually comes from an unset variable, and must not turn protection off. It
+ * counts as absent only if its port is closed, or is on loopback and has no other security option.
+ */
+import { isRecord } from "../../core/option-names.js";
+import type { RaftError } from "./errors.js";
+import { invalidOption } from "./given-options.js";
+
+/** The fields that only relax a check, so that an undefined one is the stricter choice. */
+const RELAXING = ["optional", "allowsUnfitCertificate"];
+
+/** Whether the option is present, but undefined. */
+export function isUnset(options: object, option: string): boolean {
+  return option in options && Reflect.get(options, option) === undefined;
+}
+
+export function unsetOption(option: string): RaftError {
+  const problem =
+    "is present but has no value (is a variable unset or empty?), which would weaken security: set it, or remove it";
+  return invalidOption(option, undefined, problem, "missingOption");
+}
+
+/** Throws if TLS options, or their policy, have an undefined field. `option` is their path. */
+export function refuseUnsetFields(option: string, tls: unknown): void {
+  if (!isRecord(tls)) return;
+  const unset = Object.keys(tls).find((field) => tls[field] === undefined && !RELAXING.includes(field));
+  if (unset !== undefined) throw unsetOption(`${option}.${unset}`);
+  refuseUnsetFields(`${option}.policy`, tls["policy"]);
+}
