@@ -8,6 +8,7 @@ export * from "./etcd.js";
 export * from "./fixtures.js";
 export * from "./golden-script.js";
 export * from "./live-copy.js";
+export * from "./namespace.js";
 export * from "./ports.js";
 export * from "./process-cluster.js";
 export * from "./processes.js";

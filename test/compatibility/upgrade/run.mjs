@@ -3,6 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { hasNamespaces, inNamespace } from "@quorate/test-support";
 import { commitOf, withBuild } from "../../../bench/dist/against/checkout.js";
 
 /** @type {string} */
@@ -23,20 +24,22 @@ if (!existsSync(from) && commitOf(from) === null) {
 try {
   await withBuild(from, async ({ program }) => {
     if (!existsSync(program)) throw new Error(`${program} was not built`);
-    const { status } = spawnSync(
+    const vitest = [
       process.execPath,
-      [
-        "node_modules/vitest/vitest.mjs",
-        "run",
-        ...["upgrade.suite", "jobs-upgrade.suite", "machine-upgrade.suite"].map(
-          (name) => `packages/quorate/test/e2e/${name}.test.ts`,
-        ),
-        "packages/raft/test/e2e/hosts-upgrade.suite.test.ts",
-        "packages/raft/test/e2e/drills.slow.test.ts",
-        "examples/test/seats.slow.test.ts",
-      ],
-      { stdio: "inherit", env: { ...process.env, OLD_PROGRAM: program } },
-    );
+      "node_modules/vitest/vitest.mjs",
+      "run",
+      ...["upgrade", "jobs-upgrade", "machine-upgrade", "plaintext-upgrade"].map(
+        (name) => `packages/quorate/test/e2e/${name}.suite.test.ts`,
+      ),
+      "packages/raft/test/e2e/hosts-upgrade.suite.test.ts",
+      "packages/raft/test/e2e/drills.slow.test.ts",
+      "examples/test/seats.slow.test.ts",
+    ];
+    // The plaintext cluster listens beyond loopback.
+    const isIsolated = hasNamespaces();
+    const [command = "", ...args] = isIsolated ? inNamespace(vitest) : vitest;
+    const env = { ...process.env, OLD_PROGRAM: program, IN_NAMESPACE: isIsolated ? "1" : "" };
+    const { status } = spawnSync(command, args, { stdio: "inherit", env });
     process.exitCode = status ?? 1;
   });
 } catch (error) {

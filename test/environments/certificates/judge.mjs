@@ -9,7 +9,7 @@ import { ReportClient } from "../../../packages/quorate/dist/server/console/repo
 import { TlsAcceptor, TlsCredentials, tlsErrorText } from "../../../packages/raft/dist/internal.js";
 import { PeerTls } from "../../../packages/raft/dist/platform/tls/peer-tls.js";
 
-/** @typedef {import("@quorate/test-support").Certificate} Files */
+/** @typedef {import("@quorate/test-support").Certificate & { clientCaFile?: string }} Files */
 /** @typedef {{ files: Files, host: string, port: number }} Target */
 /** @typedef {{ credentials: TlsCredentials, acceptor: TlsAcceptor }} Port */
 
@@ -22,7 +22,8 @@ Object.assign(dns, {
 
 const print = (/** @type {unknown} */ value) => console.log(JSON.stringify(value));
 /** The judge's own certificate need not be from the CA that it trusts. */
-const memberOf = (/** @type {Files} */ files) => new PeerTls({ ...files, policy: { allowsUnfitCertificate: true } });
+const memberOf = (/** @type {Files} */ { clientCaFile, ...files }) =>
+  new PeerTls({ ...files, policy: { allowsUnfitCertificate: true } }, undefined, clientCaFile);
 
 /** All callers use one port, because an agent keeps its sessions by address. */
 const server = createServer().listen(0, LOOPBACK);

@@ -176,6 +176,33 @@ async function checkSession(runtime, judge, role, maxVersion) {
   await expect("after its CA was removed", REFUSAL);
 }
 
+/**
+ * Follows the sessions of two peers while the client port starts and stops trusting their CA.
+ * @param {string} runtime @param {ReturnType<typeof startJudge>} judge @param {import("node:tls").SecureVersion} maxVersion
+ */
+async function checkSharedCa(runtime, judge, maxVersion) {
+  const [members, clients] = [folder.authority("members"), folder.authority("clients")];
+  for (const [title, peer, refusal] of /** @type {const} */ ([
+    ["with both usages", members.issue("stated"), null],
+    ["without a usage", members.issue("unstated", { extendedKeyUsage: null }), /states no extended key usage/],
+  ])) {
+    const files = { ...own, trustedCaFile: members.certFile, clientCaFile: folder.join("client-port.crt", clients.certFile) };
+    const options = { cert: readFileSync(peer.certFile), key: readFileSync(peer.keyFile), maxVersion };
+    const call = callerOf(judge, options);
+    const label = `${runtime}, ${maxVersion}: a peer ${title}`;
+    check(`${label}, with two CAs`, await call("peer", files), null);
+    folder.join("client-port.crt", clients.certFile, members.certFile);
+    check(`${label}, once the CA is shared`, await call("again"), refusal);
+    check(`${label}, when it resumes`, await call("again"), refusal);
+    const server = createSecureServer(options, (socket) => socket.on("error", () => undefined).end(NOT_FOUND));
+    const target = { files, host: LOOPBACK, port: await listen(server) };
+    check(`${label}, when it is dialed`, await judge.ask("memberDials", target), refusal);
+    server.close();
+    folder.join("client-port.crt", clients.certFile);
+    check(`${label}, once the CAs are separate again`, await call("again"), null);
+  }
+}
+
 /** @param {string} runtime @param {ReturnType<typeof startJudge>} judge @param {number} alert @param {RegExp} expected */
 async function checkAlert(runtime, judge, alert, expected) {
   const record = Uint8Array.of(21, 3, 3, 0, 2, 2, alert);
@@ -194,6 +221,7 @@ for (const [runtime, command] of Object.entries(RUNTIMES).filter(([name]) => run
     if (!each.title.includes("keyUsage")) await checkCertificate(runtime, judge, each, "TLSv1.2");
   }
   for (const role of ROLES) for (const version of VERSIONS) await checkSession(runtime, judge, role, version);
+  for (const version of VERSIONS) await checkSharedCa(runtime, judge, version);
   // Without resumed sessions, the checks above would prove nothing about them. The other runtimes must not resume at all.
   const sessions = counts.resumed - resumed;
   check(`${runtime}: resumed sessions`, String(sessions), runtime === "deno" ? /^[1-9]/ : /^0$/);

@@ -259,3 +259,57 @@ describe("QUORATE_ENDPOINTS", () => {
     expect((await quorate(["backup", "data", "out", "--endpoints", "h:3"])).text).toContain("are both given");
   });
 });
+
+describe("security options of serve", () => {
+  const PUBLIC_PEER = { QUORATE_CLUSTER: "a=192.0.2.1:2380" };
+
+  it.each<[string, Environment]>([
+    ["QUORATE_TRUSTED_CA_FILE", { QUORATE_CERT_FILE: "a.crt", QUORATE_KEY_FILE: "a.key" }],
+    ["QUORATE_CLIENT_CERT_AUTH", { QUORATE_CERT_FILE: "a.crt", QUORATE_KEY_FILE: "a.key" }],
+    ["QUORATE_CERT_FILE", { QUORATE_CLIENT_LISTEN: "192.0.2.1:2379" }],
+    ["QUORATE_PEER_CERT_FILE", { ...PUBLIC_PEER, QUORATE_INSECURE_PEERS: "true" }],
+    ["QUORATE_PEER_CERT_FILE", { QUORATE_LISTEN_PEER: "0.0.0.0:2380" }],
+    ["QUORATE_PEER_TRUSTED_CA_FILE", { QUORATE_SECRET: SECRET }],
+  ])("refuses an empty %s with %j", async (variable, others) => {
+    const text = `quorate: ${variable} is empty, which would weaken security: set it, or remove it\n`;
+    expect(await quorate(["serve"], { ...BASE, ...others, [variable]: " " })).toEqual({ code: 2, text });
+  });
+
+  it("refuses a config key without a value", async () => {
+    const path = file("cert-file: a.crt\nkey-file: a.key\ntrusted-ca-file:");
+    const { code, text } = await quorate(["serve", "--config", path], BASE);
+    expect([code, text]).toEqual([2, expect.stringContaining(`trusted-ca-file in ${path}, line 3 is empty`)]);
+  });
+
+  it.each<Environment>([
+    { QUORATE_CERT_FILE: "", QUORATE_KEY_FILE: "", QUORATE_PEER_CERT_FILE: "" },
+    { ...PUBLIC_PEER, QUORATE_SECRET: SECRET, QUORATE_CERT_FILE: "" },
+    { ...PUBLIC_PEER, QUORATE_PEER_LISTEN: "localhost:2380", QUORATE_PEER_CERT_FILE: "" },
+    { QUORATE_SECRET_PORT: "tcp://192.0.2.1:80", QUORATE_SECRET_SERVICE_HOST: "192.0.2.1" },
+  ])("accepts %j without a warning", async (variables) => {
+    expect(await quorate(["serve"], { ...BASE, ...variables })).toMatchObject({ code: 0, text: "" });
+  });
+
+  it.each(["SECRTE", "SHARED_SECRET", "TRUSTED_CA", "TLS_CERT_FILE", "PEER_CA_FILE", "PEER_CERTFILE"])(
+    "refuses the near miss QUORATE_%s",
+    async (name) => {
+      const { code, text } = await quorate(["serve"], { ...BASE, [`QUORATE_${name}`]: SECRET });
+      expect([code, text.includes(SECRET), text]).toEqual([2, false, expect.stringContaining("resembles a security option")]);
+    },
+  );
+
+  it.each(["SERVER", "SOCKET", "LOG_FILE", "PID_FILE"])("only warns about the unrelated QUORATE_%s", async (name) => {
+    const { code, text } = await quorate(["serve"], { ...BASE, [`QUORATE_${name}`]: "x" });
+    expect([code, text]).toEqual([0, expect.stringContaining("is ignored")]);
+  });
+
+  it("only warns about a near miss of an option that is set", async () => {
+    const { code, text } = await quorate(["serve"], { ...BASE, QUORATE_SECRET: SECRET, QUORATE_OLD_SECRET: OTHER_SECRET });
+    expect([code, text]).toEqual([0, expect.stringContaining("is ignored")]);
+  });
+});
+
+it("client commands refuse TLS options with an http:// endpoint", async () => {
+  const { code, text } = await quorate(["get", "k", "--cacert", "ca.crt"], { QUORATE_ENDPOINTS: "http://127.0.0.1:1" });
+  expect([code, text]).toEqual([2, expect.stringContaining("although TLS options are set")]);
+});

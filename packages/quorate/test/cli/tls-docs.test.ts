@@ -24,7 +24,10 @@ test.skipIf(!hasOpenssl())("the guide's certificates are issued for the nodes an
   execFileSync("sh", ["-e"], { input: authority + certificates, cwd: folder.path, stdio: ["pipe", "ignore", "ignore"] });
   const file = (name: string): string => join(folder.path, name);
   for (const [index, name] of ["a", "b", "c"].entries()) {
-    const files = { certFile: file(`${name}.crt`), keyFile: file(`${name}.key`), trustedCaFile: file("ca.crt") };
+    const files = { certFile: file(`${name}-peer.crt`), keyFile: file(`${name}-peer.key`), trustedCaFile: file("peer-ca.crt") };
+    const forClients = { certFile: file(`${name}.crt`), keyFile: file(`${name}.key`) };
+    expect(() => new TlsCredentials({ ...forClients, trustedCaFile: file("ca.crt") }, { isMember: true })).not.toThrow();
+    expect(() => new TlsCredentials({ ...files, ...forClients }, { isMember: true })).toThrow("is not signed by a CA");
     expect(() => new TlsCredentials(files, { isMember: true })).not.toThrow();
     const certificate = new X509Certificate(readFileSync(files.certFile));
     expect(certificate.checkIP(`10.0.0.${index + 1}`)).toBe(`10.0.0.${index + 1}`);
@@ -55,6 +58,7 @@ test("the guide's node and client commands are valid", async () => {
   const [put = ""] = clients.split("\n");
   for (const command of [serve, put]) expect(await run(wordsOf(command), actions, { out: () => {}, error: () => {} })).toBe(0);
   const own = { certFile: "a.crt", keyFile: "a.key", trustedCaFile: "ca.crt" };
-  expect(served).toMatchObject([{ clientTls: own, peerTls: own, advertiseClient: "https://10.0.0.1:2379" }]);
+  const peerTls = { certFile: "a-peer.crt", keyFile: "a-peer.key", trustedCaFile: "peer-ca.crt" };
+  expect(served).toMatchObject([{ clientTls: own, peerTls, advertiseClient: "https://10.0.0.1:2379" }]);
   expect(asked).toMatchObject([{ endpoints: ["https://10.0.0.1:2379"], tls: { certFile: "client.crt" } }]);
 });

@@ -1,4 +1,4 @@
-/** A cluster of real Quorate or etcd servers with default settings, each in its own network namespace. */
+/** A cluster of real Quorate or etcd servers with default timeouts, each in its own network namespace. */
 import { ProcessCluster, type Processes, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
 import { connect } from "../e2e/etcd.js";
@@ -6,6 +6,7 @@ import type { Network } from "./network.js";
 
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
+const SECRET = "0123456789abcdef".repeat(4);
 
 export type Kind = "quorate" | "etcd";
 
@@ -17,7 +18,7 @@ export class Cluster extends ProcessCluster {
     super(processes, new Map(network.hosts.map((name) => [name, addressesAt(network.addressOf(name))])));
     for (const name of this.names) {
       const command = kind === "quorate" ? this.serveCommand(name) : [...this.etcdCommand(name), "--logger", "zap"];
-      this.spawn(name, network.on(name, command));
+      this.spawn(name, network.on(name, command), { QUORATE_SECRET: SECRET });
     }
     this.#clients = this.endpoints.map((endpoint) => connect([endpoint], 1000));
   }

@@ -1,8 +1,13 @@
 /** A node whose own name resolves to loopback. Names and interfaces are faked, and 127.0.0.9 stands for the external address. */
 import dns from "node:dns";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePorts } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { defineMachine, openRaftNode } from "../../src/index.js";
 import { isLoopbackByName } from "../../src/platform/tcp/loopback-name.js";
 import { TcpTransport } from "../../src/platform/tcp/transport.js";
 import { Endpoint, helloOf } from "./tcp-world.js";
@@ -30,9 +35,9 @@ beforeEach(() => {
 });
 afterEach(() => vi.restoreAllMocks());
 
-async function start(name: string, host: string): Promise<Endpoint> {
+async function start(name: string, host: string, insecure = true): Promise<Endpoint> {
   // The mocks do not reach the built transport, which tcp-world.ts imports under `npm test`.
-  const endpoint = new Endpoint(helloOf(name), { listen: { host, port: 0 } }, TcpTransport);
+  const endpoint = new Endpoint(helloOf(name), { listen: { host, port: 0 }, insecure }, TcpTransport);
   onTestFinished(() => endpoint.close());
   return await endpoint.start();
 }
@@ -88,6 +93,42 @@ test.runIf(isLinux)("the node listens only on loopback, and says so, until the n
   unresolved.delete("late-remote.test");
   await b.close();
   await a.until("a warning", () => a.warnings.some((warning) => warning.includes("also listens on")));
+});
+
+test.runIf(isLinux)("a node without credentials stays on loopback, and says so, if a remote peer appears later", async () => {
+  const [a, b] = await Promise.all([start("a", "own.test", false), start("b", "127.0.0.1")]);
+  a.transport.setPeers([{ name: "b", address: `remote.test:${b.transport.port}` }]);
+  await a.until("a warning", () => a.warnings.length > 0);
+  expect(a.warnings).toEqual([expect.stringContaining("would have to listen beyond loopback")]);
+  expect(await acceptsExternally(a.transport.port)).toBe(false);
+});
+
+test("a node without credentials refuses to add a remote member, and to start with one", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "quorate-test-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [port, other] = await freePorts(2);
+  const stateMachine = defineMachine({ version: 1, initial: {}, commands: { nothing() {} } });
+  const open = (more = {}) => openRaftNode({ name: "a", cluster: `a=own.test:${port}`, directory, stateMachine, ...more });
+  const refusal = { code: "invalidArgument", message: expect.stringMatching(/remote\.test.* cannot reach.*secret.*listenPeer/) };
+  const remote = { name: "b", address: `remote.test:${other}` };
+  const options = { learner: true, waitFor: "committed" } as const;
+  {
+    await using node = await open();
+    await expect.poll(() => node.readiness().ready).toBe(true);
+    await expect(node.membership.add(remote, options)).rejects.toMatchObject(refusal);
+    await expect(node.membership.readdress("a", remote.address)).rejects.toMatchObject(refusal);
+    await node.membership.add({ name: "c", address: `alias.test:${other}` }, options);
+    expect(node.status().members.map(({ name }) => name)).toEqual(["a", "c"]);
+  }
+  {
+    // An explicit address to listen on is not judged, because a sidecar may forward to it.
+    await using node = await open({ listenPeer: `own.test:${port}` });
+    await expect.poll(() => node.readiness().ready).toBe(true);
+    await node.membership.add(remote, options);
+  }
+  // The remote member is only in the log.
+  await expect(open()).rejects.toMatchObject(refusal);
+  await (await open({ insecure: true })).close();
 });
 
 test("aliases of localhost select loopback", () => {

@@ -1,0 +1,112 @@
+// Starts one member for each request on standard input, and prints who can reach it, or why it was refused.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { createInterface } from "node:readline";
+import { setTimeout } from "node:timers/promises";
+import { CLI, QUORATE_BUNDLE, RAFT_BUNDLE } from "@quorate/test-support";
+
+/** @typedef {Record<string, any>} Options */
+
+const raft = await import(RAFT_BUNDLE);
+const quorate = await import(QUORATE_BUNDLE);
+const stateMachine = raft.defineMachine({ version: 1, initial: {}, commands: { nothing() {} } });
+const PATIENCE_MS = 30_000;
+
+/** @param {Options} options */
+function discovering({ name: _name, cluster, ...rest }) {
+  const discover = cluster.split(",").map((/** @type {string} */ member) => member.split("=")[1]);
+  return { ...rest, discover, peerAddress: discover[0] };
+}
+
+/** @param {Options} options */
+const openStore = (options) => quorate.openStore({ ...options, waitUntilReady: false });
+
+/** Resolves once the member listens. @param {string[]} words @param {Options} variables */
+async function run(words, variables) {
+  const child = spawn(process.execPath, [CLI, ...words], { env: { ...process.env, ...variables } });
+  const closed = once(child, "close");
+  let text = "";
+  await new Promise((resolve, reject) => {
+    for (const stream of [child.stdout, child.stderr])
+      stream.on("data", (data) => {
+        text += data;
+        if (text.includes("serves clients at")) resolve(null);
+      });
+    void closed.then(([code]) => reject(Object.assign(new Error(text), code === 2 && { code: "invalidArgument" })));
+  });
+  return { close: () => child.kill("SIGKILL") && closed };
+}
+
+/** An undefined option becomes an empty variable. @param {Options} options @param {string} prefix @returns {Options} */
+function variablesOf(options, prefix = "QUORATE_") {
+  const entries = Object.entries(options).flatMap(([option, value]) => {
+    if (option.endsWith("Tls") && option !== "peerAutoTls")
+      return Object.entries(variablesOf(value ?? { certFile: undefined }, option === "peerTls" ? `${prefix}PEER_` : prefix));
+    if (option === "optional") return [["QUORATE_TLS_OPTIONAL", "true"]];
+    const name = option === "insecure" ? "insecurePeers" : option;
+    return [[prefix + name.replaceAll(/[A-Z]/g, "_$&").toUpperCase(), String(value ?? "")]];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** @param {Options} options */
+function runEtcd({ name, cluster, directory, listenPeer, listenClient, peerTls, peerAutoTls }) {
+  const scheme = (peerTls ?? peerAutoTls) ? "https://" : "http://";
+  const own = discovering({ cluster }).peerAddress;
+  const flags = {
+    name,
+    "data-dir": directory,
+    "initial-cluster": cluster.replaceAll("=", `=${scheme}`),
+    "initial-advertise-peer-urls": scheme + own,
+    "listen-peer-urls": scheme + (listenPeer ?? own),
+    "listen-client-urls": `http://${listenClient}`,
+    "advertise-client-urls": `http://${listenClient}`,
+    "peer-auto-tls": peerAutoTls,
+    "peer-cert-file": peerTls?.certFile,
+    "peer-key-file": peerTls?.keyFile,
+    "peer-trusted-ca-file": peerTls?.trustedCaFile,
+  };
+  return run(["etcd", ...Object.entries(flags).flatMap(([flag, value]) => (value ? [`--${flag}=${value}`] : []))], {});
+}
+
+/** @type {Record<string, (options: Options) => Promise<{ close(): unknown }>>} */
+const WAYS = {
+  openRaftNode: (options) => raft.openRaftNode({ ...options, stateMachine }),
+  openRaftHost: (options) => raft.openRaftHost({ ...options, stateMachine }),
+  openReplica: (options) => raft.openReplica({ ...discovering(options), stateMachine }),
+  openStore,
+  "openStore with discover": (options) => openStore(discovering(options)),
+  "openStore with thread": (options) => openStore({ ...options, thread: true }),
+  "openStore with shared": (options) => openStore({ ...options, shared: true }),
+  openServer: (options) => quorate.openServer(options),
+  "quorate serve": (options) => run(["serve"], variablesOf(options)),
+  "quorate etcd": runEtcd,
+};
+
+/** @param {string} host @param {number} port */
+async function accepts(host, port) {
+  const socket = connect(port, host);
+  const [{ status }] = await Promise.allSettled([once(socket, "connect")]);
+  socket.destroy();
+  return status === "fulfilled";
+}
+
+/** @param {import("./starts.slow.test.js").Request} request */
+async function start({ way, options, unset, port, hosts, awaited }) {
+  const member = await WAYS[way]?.({ ...options, ...(unset !== undefined && { [unset]: undefined }) });
+  try {
+    // A member whose name resolves to loopback listens on its other addresses a moment later.
+    const deadline = performance.now() + PATIENCE_MS;
+    while (!(await accepts(awaited, port)) && performance.now() < deadline) await setTimeout(10);
+    for (const host of hosts) if (await accepts(host, port)) return host.startsWith("127.") ? "loopback" : "open";
+    return "closed";
+  } finally {
+    await member?.close();
+  }
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const outcome = await start(JSON.parse(line)).catch((error) => `${error.code}: ${error.message}`);
+  console.log(JSON.stringify(outcome));
+}

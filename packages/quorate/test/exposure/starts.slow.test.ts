@@ -1,0 +1,139 @@
+/** Every way to start a member, on loopback and beyond it, with each kind of credential and with none. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import {
+  CertificateFolder,
+  type Child,
+  freePorts,
+  hasNamespaces,
+  inNamespace,
+  Processes,
+  PUBLIC_HOSTS,
+} from "@quorate/test-support";
+import { afterAll, describe, expect, test } from "vitest";
+
+/** What starter.mjs gets. */
+export interface Request {
+  readonly way: string;
+  readonly options: object;
+  /** An option that is present but undefined, which JSON cannot express. */
+  readonly unset?: string | undefined;
+  readonly port: number;
+  /** Where to look for the peer port. The first host that accepts a connection decides the outcome. */
+  readonly hosts: readonly string[];
+  readonly awaited: string;
+}
+
+const processes = new Processes();
+const folder = new CertificateFolder();
+afterAll(async () => {
+  await processes.endAll();
+  folder.remove();
+});
+
+const LIBRARY = ["openRaftNode", "openRaftHost", "openReplica"];
+const STORES = ["", " with discover", " with thread", " with shared"].map((variant) => `openStore${variant}`);
+const SERVERS = [...STORES, "openServer", "quorate serve"];
+const ETCD = "quorate etcd";
+const WAYS = [...LIBRARY, ...SERVERS, ETCD];
+
+const [OWN, REMOTE] = PUBLIC_HOSTS;
+const HOSTS_FILE = `127.0.0.1 localhost\n127.0.1.1 debian\n${OWN} public\n`;
+const secret = "0123456789abcdef".repeat(4);
+const peerTls = folder.authority("members").issue("a");
+
+interface Credential {
+  readonly options: object;
+  readonly unset?: string;
+  /** How far the peer port may listen. */
+  readonly allows: "nothing" | "loopback" | "everything";
+  /** Default: all but `quorate etcd`, which has no flags for it. */
+  readonly ways?: readonly string[];
+}
+
+const CREDENTIALS: Readonly<Record<string, Credential>> = {
+  none: { options: {}, allows: "loopback", ways: WAYS },
+  "a secret": { options: { secret }, allows: "everything" },
+  certificates: { options: { peerTls }, allows: "everything", ways: WAYS },
+  insecure: { options: { insecure: true }, allows: "everything" },
+  "optional TLS": { options: { peerTls: { ...peerTls, optional: true } }, allows: "loopback" },
+  "optional TLS and insecure": { options: { peerTls: { ...peerTls, optional: true }, insecure: true }, allows: "everything" },
+  "automatic TLS": { options: { peerAutoTls: true }, allows: "loopback", ways: [...SERVERS, ETCD] },
+  "unset certificates and insecure": { options: { insecure: true }, unset: "peerTls", allows: "loopback" },
+  "unset certificates and a secret": { options: { secret }, unset: "peerTls", allows: "nothing" },
+  // An empty variable for the secret is always an error.
+  "an unset secret": { options: {}, unset: "secret", allows: "loopback", ways: [...LIBRARY, ...STORES, "openServer"] },
+};
+
+interface Place {
+  readonly own: string;
+  readonly peer: string;
+  readonly listen?: string;
+  /** Whether the port has to listen beyond loopback. */
+  readonly isPublic: boolean;
+  /** Default: all. */
+  readonly credentials?: readonly string[];
+}
+
+const FEW = ["none", "a secret"];
+const ON_LOOPBACK: Place = { own: "127.0.0.1", peer: "127.0.0.1", isPublic: false };
+const IN_NAMESPACE: Readonly<Record<string, Place>> = {
+  "a public address": { own: OWN, peer: REMOTE, isPublic: true },
+  "a name for a public address": { own: "public", peer: REMOTE, isPublic: true, credentials: FEW },
+  "all addresses": { own: "127.0.0.1", peer: "127.0.0.1", listen: "0.0.0.0", isPublic: true, credentials: FEW },
+  "a name for loopback, with a remote peer": { own: "debian", peer: REMOTE, isPublic: true },
+  "a name for loopback, with a local peer": { own: "debian", peer: "debian", isPublic: false, credentials: FEW },
+  "loopback behind a sidecar": { own: OWN, peer: REMOTE, listen: "127.0.0.1", isPublic: false, credentials: FEW },
+};
+
+const STARTER = [process.execPath, fileURLToPath(new URL("starter.mjs", import.meta.url))];
+
+function startStarter(isIsolated: boolean): Child {
+  const hostsFile = join(processes.folder(), "hosts");
+  writeFileSync(hostsFile, HOSTS_FILE);
+  const [program = "", ...args] = isIsolated ? inNamespace(STARTER, hostsFile) : STARTER;
+  return processes.start("the starter", program, args);
+}
+
+async function ask(starter: Child, request: Request): Promise<unknown> {
+  starter.send(JSON.stringify(request));
+  return JSON.parse(await starter.waitForLine(() => true, "the outcome"));
+}
+
+async function checkPeerPort(starter: Child, way: string, place: Place, isIsolated: boolean): Promise<void> {
+  for (const [name, { options, unset, allows, ways = [...LIBRARY, ...SERVERS] }] of Object.entries(CREDENTIALS)) {
+    if (!ways.includes(way) || place.credentials?.includes(name) === false) continue;
+    const [port = 0, peerPort, clientPort] = await freePorts(3);
+    const member = {
+      name: "a",
+      cluster: `a=${place.own}:${port},b=${place.peer}:${peerPort}`,
+      directory: processes.folder(),
+      ...(place.listen !== undefined && { listenPeer: `${place.listen}:${port}` }),
+      ...(!LIBRARY.includes(way) && { listenClient: `127.0.0.1:${clientPort}` }),
+    };
+    const loopback = (place.listen ?? place.own) === "debian" ? "127.0.1.1" : "127.0.0.1";
+    const target = { port, hosts: isIsolated ? [OWN, loopback] : [loopback], awaited: place.isPublic ? OWN : loopback };
+    const outcome = await ask(starter, { way, options: { ...member, ...options }, unset, ...target });
+    const starts = way === ETCD || allows === "everything" || (allows === "loopback" && !place.isPublic);
+    const remedy =
+      unset === undefined ? "set (secret|QUORATE_SECRET) .* set (insecure|--insecure-peers)" : "set it, or remove it";
+    if (starts) expect.soft(outcome, name).toBe(place.isPublic ? "open" : "loopback");
+    else expect.soft(outcome, name).toMatch(new RegExp(`^invalidArgument: .*${remedy}`));
+  }
+}
+
+describe("the peer port on loopback", () => {
+  const starter = startStarter(false);
+  test.each(WAYS)("%s", (way) => checkPeerPort(starter, way, ON_LOOPBACK, false));
+});
+
+const canIsolate = hasNamespaces();
+let isolated: Child | undefined;
+
+describe.skipIf(!canIsolate).each(Object.entries(IN_NAMESPACE))("the peer port on %s", (_name, place) => {
+  test.each(WAYS)("%s", (way) => {
+    isolated ??= startStarter(true);
+    return checkPeerPort(isolated, way, place, true);
+  });
+});
