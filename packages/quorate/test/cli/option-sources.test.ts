@@ -123,7 +123,8 @@ describe("serve", () => {
 
   it("reads the example in the reference", async () => {
     const page = readFileSync(new URL("../../../../docs/reference/command-line.md", import.meta.url), "utf8");
-    const { settings } = await quorate(["serve", "--config", file(/```yaml\n(.*?)```/s.exec(page)?.[1] ?? ""), "--name", "a"]);
+    const example = /```yaml\n(.*?)```/s.exec(page)?.[1] ?? "";
+    const { settings } = await quorate(["serve", "--config", file(example), "--name", "a", "--secret-file", file(SECRET)]);
     expect(settings).toMatchObject({ directory: "/var/lib/quorate", electionTimeoutMs: 2000, cluster: { length: 3 } });
   });
 
@@ -167,7 +168,7 @@ describe("serve", () => {
   it("warns about a misspelled variable, but not about those of Kubernetes or other commands", async () => {
     const { code, text } = await quorate(["serve"], {
       ...BASE,
-      QUORATE_SECERT: SECRET,
+      QUORATE_PRIORTY: "2",
       QUORATE_PORT: "tcp://10.0.0.1:2379",
       QUORATE_PORT_2379_TCP_ADDR: "10.0.0.1",
       QUORATE_SERVICE_HOST: "10.0.0.1",
@@ -176,7 +177,7 @@ describe("serve", () => {
       QUORATE_TOKEN: "7",
     });
     expect(text).toBe(
-      "quorate: warning: QUORATE_SECERT is ignored, because it matches no option: did you mean QUORATE_SECRET?\n",
+      "quorate: warning: QUORATE_PRIORTY is ignored, because it matches no option: did you mean QUORATE_PRIORITY?\n",
     );
     expect(code).toBe(0);
   });

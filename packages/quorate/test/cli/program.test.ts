@@ -328,8 +328,8 @@ describe("the commands", () => {
   it("client commands accept a CA and a certificate, and then use TLS", async () => {
     const shown = ["--cacert", "ca.crt", "--cert", "c.crt", "--key", "c.key"];
     const tls = { trustedCaFile: "ca.crt", certFile: "c.crt", keyFile: "c.key" };
-    const reached = { endpoints: ["https://h:1", "https://h:2", "h:3"], tls };
-    const to = [...shown, "--endpoints", "h:1,https://h:2/,http://h:3"];
+    const reached = { endpoints: ["https://h:1", "https://h:2"], tls };
+    const to = [...shown, "--endpoints", "h:1,https://h:2/"];
     expect((await say(["status", ...to])).asked).toEqual([{ ...reached, timeoutMs: 3000, json: false }]);
     expect((await say(["get", "a", ...to])).kv).toMatchObject([reached]);
     expect((await say(["alarm", "list", ...to])).kv).toMatchObject([reached]);

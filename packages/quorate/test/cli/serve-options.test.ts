@@ -91,14 +91,14 @@ describe("an option's own name as a flag", () => {
   const aliased = FLAGS.filter(({ alias }) => alias !== null);
   const examples: Record<string, string> = { directory: "d", listenClient: "h:1", listenPeer: "h:2", heartbeatIntervalMs: "50" };
 
-  test.each(aliased)("--$alias means --$name, also as a variable", async ({ option, name, alias }) => {
-    const value = examples[option] ?? "70000";
-    const { settings } = await serve([`--${name}`, value]);
+  test.each(aliased)("--$alias means --$name, also as a variable", async ({ option, name, alias, row }) => {
+    const value = row.placeholder === undefined ? [] : [examples[option] ?? "70000"];
+    const { settings } = await serve([`--${name}`, ...value]);
     expect(settings).toHaveProperty(option);
-    expect(await serve([`--${alias}`, value])).toEqual({ settings, text: "" });
+    expect(await serve([`--${alias}`, ...value])).toEqual({ settings, text: "" });
     const variable = `QUORATE_${alias?.toUpperCase().replaceAll("-", "_")}`;
     const others = option === "directory" ? { QUORATE_DATA: "" } : {};
-    expect(await serve([], { ...others, [variable]: value })).toEqual({ settings, text: "" });
+    expect(await serve([], { ...others, [variable]: value[0] ?? "true" })).toEqual({ settings, text: "" });
   });
 
   test("an error uses the spelling that the user chose, and says where it is set", async () => {

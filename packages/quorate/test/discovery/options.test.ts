@@ -15,7 +15,6 @@ const secret = "a secret that only this test knows";
 test.each<[Partial<StoreOptions>, string]>([
   [{ discover: "dns:localhost", secret }, 'which has no port: append the peer port, as in "dns:localhost:2380"'],
   [{ discover: "localhost:2380", secret }, 'to use all addresses of that name, write "dns:localhost:2380"'],
-  [{ discover: "dns:localhost:2380" }, "it needs authentication: set secret"],
   [{ discover: "dns:localhost:2380", secret, voters: 2 }, "voters is 2: it must be 1, 3, 5 or 7"],
   [{ discover: undefined, expect: 3, secret }, "discover is undefined (is an environment variable unset?)"],
 ])("%j is refused before anything is created", async (options, message) => {

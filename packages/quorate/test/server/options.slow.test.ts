@@ -28,7 +28,6 @@ test.each<[object, object, string]>([
   [{ auth: { bcryptCost: 3 } }, { option: "auth.bcryptCost" }, "auth.bcryptCost is 3"],
   [{ auth: { tokenTtlMs: 0 } }, { option: "auth.tokenTtlMs" }, "auth.tokenTtlMs is 0"],
   [{ peerAutoTls: true, secret: SECRET }, { reason: "conflictingOptions", option: "secret" }, "remove peerAutoTls"],
-  [{ peerAutoTls: true, cluster: undefined, discover: "127.0.0.1:1" }, { option: "discover" }, "it needs authentication"],
   [{ clientListeners: LISTENERS }, { reason: "missingOption", option: "advertiseClient" }, "with clientListeners, set it"],
   [{ clientListeners: LISTENERS, listenClient: "h:1" }, { reason: "conflictingOptions" }, "are both set"],
   [{ maxRequestBytes: 2 ** 25, memoryBytes: 2 ** 28 }, { option: "maxRequestBytes" }, "this member's memory allows at most"],

@@ -32,16 +32,17 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
 }
 
 /** Returns the name that was probably meant: one with a typo, other separators, reordered words, or a word more or less. */
-export function nearestName(given: string, names: readonly string[], maxTypos = 4): string | undefined {
+export function nearestName(given: string, names: readonly string[], typosPerLetter = 0.5): string | undefined {
   const words = wordsOf(given);
   const scoreOf = (name: string): number => {
     const own = wordsOf(name);
     const shared = own.filter((word) => words.includes(word)).length;
     const differing = own.length + words.length - 2 * shared;
     const [one, other] = [words.join(""), own.join("")];
-    const typos = editDistance(one, other);
+    // Swapped letters count as one typo.
+    const typos = Math.min(editDistance(one, other), [...one].sort().join() === [...other].sort().join() ? 1 : Number.POSITIVE_INFINITY);
     return Math.min(
-      typos <= Math.min(maxTypos, 0.5 * Math.max(one.length, other.length)) ? typos : Number.POSITIVE_INFINITY,
+      typos <= Math.min(4, typosPerLetter * Math.max(one.length, other.length)) ? typos : Number.POSITIVE_INFINITY,
       shared > 0 && differing <= 1 ? differing * 2.5 : Number.POSITIVE_INFINITY,
     );
   };

@@ -63,10 +63,6 @@ describe("peers", () => {
     expect([...a.openings, ...b.openings]).toEqual([]);
   });
 
-  test("are warned if the secret is undefined", async () => {
-    await warned(await endpoint("a", { secret: undefined }), "neither encrypted nor authenticated");
-  });
-
   test.each(["TLSv1.2", "TLSv1.3"] as const)("refuse a %s client without a key", async (maxVersion) => {
     const a = await endpoint("a", { secret: OLD });
     const client = connect({ host: "127.0.0.1", port: a.transport.port ?? 0, maxVersion, rejectUnauthorized: false });

@@ -16,10 +16,10 @@ const secret = "4f1c9a7be2d05836c1aa90e47b3d62f8";
 type Wrap = (ports: Ports, address: string) => Ports;
 
 /** Replicates a large command in a new cluster, and returns the process warnings. */
-async function replicate(wrap: Wrap, own: Partial<RaftNodeOptions> = {}, extras: OpenExtras = {}, size = 2) {
+async function replicate(wrap: Wrap, own: Partial<RaftNodeOptions> = {}, extras: OpenExtras = {}) {
   const emitWarning = vi.spyOn(process, "emitWarning").mockReturnValue();
   const directory = mkdtempSync(join(tmpdir(), "quorate-wrap-ports-"));
-  const cluster = (await freePorts(size)).map((port, index) => ({ name: `n${index}`, address: `127.0.0.1:${port}` }));
+  const cluster = (await freePorts(2)).map((port, index) => ({ name: `n${index}`, address: `127.0.0.1:${port}` }));
   const options = { cluster, stateMachine: () => new Tally(), heartbeatIntervalMs: 20, electionTimeoutMs: 200, ...own };
   const nodes = await Promise.all(
     cluster.map(({ name, address }) =>
@@ -66,7 +66,7 @@ test("payloads are freed if the wrapper declares that it keeps none", async () =
   await expect.poll(() => payloads[0]?.length, { timeout: GENEROUS_MS }).toBe(0);
 });
 
-test("the ports, the files and the handler can be spread, and a wrapper that starts late causes no warning", async () => {
+test("the ports, the files and the handler can be spread, and a wrapper that starts late may use a secret", async () => {
   const wrap: Wrap = ({ clock, random, disk, transport }) => ({
     clock: { ...clock },
     random: { ...random },
@@ -79,11 +79,13 @@ test("the ports, the files and the handler can be spread, and a wrapper that sta
 /** Replaces the transport with an unprotected one. */
 const replacing: Wrap = (ports, address) => ({ ...ports, transport: createTransport({}, address) });
 
-test("each node warns once that a replaced transport ignores the secret", async () => {
-  const warning = expect.stringContaining("the option secret does not protect");
-  expect(await replicate(replacing, { secret })).toEqual([warning, warning]);
-});
-
-test("a node without peers does not warn about its transport", async () => {
-  expect(await replicate(replacing, { secret }, {}, 1)).toEqual([]);
+test("a replaced transport that would ignore the secret is refused", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "quorate-wrap-ports-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [port] = await freePorts(1);
+  // The built-in transport never starts, so this address needs no credentials.
+  const options = { name: "a", cluster: "a=192.0.2.1:7400", directory, stateMachine: () => new Tally() };
+  const extras = { wrapPorts: (ports: Ports) => replacing(ports, `127.0.0.1:${port}`) };
+  await expect(openRaftNode({ ...options, secret }, extras)).rejects.toThrow("secret does not protect");
+  await (await openRaftNode(options, extras)).close();
 });

@@ -29,8 +29,8 @@ export function fromEnvironment(
 }
 
 /** Returns the option that an unknown variable was probably meant to set. */
-export function meantBy(variable: string, names: readonly string[], maxTypos?: number): string | undefined {
-  return nearestName(variable.slice(PREFIX.length), names, maxTypos);
+export function meantBy(variable: string, names: readonly string[], typosPerLetter?: number): string | undefined {
+  return nearestName(variable.slice(PREFIX.length), names, typosPerLetter);
 }
 
 function isForOthers(variable: string, value: string): boolean {

@@ -38,6 +38,7 @@ describe("the command line", () => {
       clientListeners: [expect.objectContaining({ address: { host: "localhost", port: 2379 }, serves: "everything" })],
       publishedName: "default",
       peerAutoTls: false,
+      insecure: true,
       healthNeedsLeader: false,
       advertiseClientUrls: ["http://localhost:2379"],
       strictReconfiguration: true,
