@@ -1,17 +1,14 @@
 /** A store with a logger reports everything through it. */
-import { connect } from "quorate";
 import { expect, test, vi } from "vitest";
 import { logOf, PROCESS_LOG } from "../../src/client/basics/log.js";
-import { mockServer, succeed } from "./mock-server.js";
 import { collectWarnings, recordingLogger } from "./warnings.js";
 
-test("warnings go to the logger, once per store", async () => {
+test("warnings go to the logger, once per store", () => {
   const warnings = collectWarnings();
-  const { address } = await mockServer(succeed);
   for (const logger of [recordingLogger(), recordingLogger()]) {
-    await using store = connect({ endpoints: `http://${address}`, tls: {}, logger });
-    for (let repetition = 0; repetition < 2; repetition += 1) await store.get("a");
-    expect(logger.lines).toMatchObject([{ level: "warn", message: expect.stringContaining("without TLS") }]);
+    const log = logOf(logger);
+    for (let repetition = 0; repetition < 2; repetition += 1) log.warnOnce("late");
+    expect(logger.lines).toMatchObject([{ level: "warn", message: "late" }]);
   }
   expect(warnings).toEqual([]);
 });

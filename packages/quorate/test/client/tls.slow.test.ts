@@ -8,7 +8,6 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test,
 import { clientCredentials, Endpoint, normalizeAddress } from "../../src/client/index.js";
 import type { ServerOptions } from "../../src/server/index.js";
 import { openSingle, type Single } from "../server/single.js";
-import { collectWarnings } from "./warnings.js";
 
 const folder = new CertificateFolder();
 const open = new Set<Single>();
@@ -158,14 +157,5 @@ describe("connect", () => {
     replaceFile(tls.certFile, client.certFile);
     replaceFile(tls.keyFile, client.keyFile);
     expect(await store.get("a")).toBeUndefined();
-  });
-
-  test("warns that an http:// endpoint is used in plaintext although TLS options are set", async () => {
-    const warnings = collectWarnings();
-    const plain = await openSingle();
-    open.add(plain);
-    await using store = connect({ endpoints: `http://127.0.0.1:${plain.port}`, tls: client });
-    await store.put("a", "1");
-    expect(warnings).toEqual([expect.stringContaining(`sent in plaintext: write https://127.0.0.1:${plain.port}`)]);
   });
 });

@@ -6,23 +6,24 @@ import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
 import { CLI, QUORATE_BUNDLE, RAFT_BUNDLE } from "@quorate/test-support";
 
-/** @typedef {Record<string, any>} Options */
+/** @typedef {import("./starts.slow.test.js").Options} Options */
+/** @typedef {import("./starts.slow.test.js").Request} Request */
 
-const raft = await import(RAFT_BUNDLE);
-const quorate = await import(QUORATE_BUNDLE);
+const raft = /** @type {typeof import("@quorate/raft")} */ (await import(RAFT_BUNDLE));
+const quorate = /** @type {typeof import("quorate")} */ (await import(QUORATE_BUNDLE));
 const stateMachine = raft.defineMachine({ version: 1, initial: {}, commands: { nothing() {} } });
 const PATIENCE_MS = 30_000;
 
 /** @param {Options} options */
 function discovering({ name: _name, cluster, ...rest }) {
-  const discover = cluster.split(",").map((/** @type {string} */ member) => member.split("=")[1]);
-  return { ...rest, discover, peerAddress: discover[0] };
+  const discover = cluster.split(",").map((member) => member.slice(member.indexOf("=") + 1));
+  return { ...rest, discover, peerAddress: discover[0] ?? "" };
 }
 
-/** @param {Options} options */
+/** @param {import("quorate").StoreOptions} options */
 const openStore = (options) => quorate.openStore({ ...options, waitUntilReady: false });
 
-/** Resolves once the member listens. @param {string[]} words @param {Options} variables */
+/** Resolves once the member listens. @param {string[]} words @param {object} variables */
 async function run(words, variables) {
   const child = spawn(process.execPath, [CLI, ...words], { env: { ...process.env, ...variables } });
   const closed = once(child, "close");
@@ -30,7 +31,7 @@ async function run(words, variables) {
   await new Promise((resolve, reject) => {
     for (const stream of [child.stdout, child.stderr])
       stream.on("data", (data) => {
-        text += data;
+        text += String(data);
         if (text.includes("serves clients at")) resolve(null);
       });
     void closed.then(([code]) => reject(Object.assign(new Error(text), code === 2 && { code: "invalidArgument" })));
@@ -38,22 +39,30 @@ async function run(words, variables) {
   return { close: () => child.kill("SIGKILL") && closed };
 }
 
-/** An undefined option becomes an empty variable. @param {Options} options @param {string} prefix @returns {Options} */
+/** An undefined option becomes an empty variable. @param {object} options @param {string} prefix @returns {Record<string, string>} */
 function variablesOf(options, prefix = "QUORATE_") {
-  const entries = Object.entries(options).flatMap(([option, value]) => {
-    if (option.endsWith("Tls") && option !== "peerAutoTls")
-      return Object.entries(variablesOf(value ?? { certFile: undefined }, option === "peerTls" ? `${prefix}PEER_` : prefix));
-    if (option === "optional") return [["QUORATE_TLS_OPTIONAL", "true"]];
-    const name = option === "insecure" ? "insecurePeers" : option;
-    return [[prefix + name.replaceAll(/[A-Z]/g, "_$&").toUpperCase(), String(value ?? "")]];
-  });
+  const entries = Object.entries(/** @type {Record<string, string | object | undefined>} */ (options)).flatMap(
+    ([option, value]) => {
+      if (typeof value === "object" || option === "peerTls")
+        return Object.entries(
+          variablesOf(
+            typeof value === "object" ? value : { certFile: undefined },
+            option === "peerTls" ? `${prefix}PEER_` : prefix,
+          ),
+        );
+      if (option === "optional") return Object.entries({ QUORATE_TLS_OPTIONAL: "true" });
+      const name = option === "insecure" ? "insecurePeers" : option;
+      return Object.entries({ [prefix + name.replaceAll(/[A-Z]/g, "_$&").toUpperCase()]: String(value ?? "") });
+    },
+  );
   return Object.fromEntries(entries);
 }
 
 /** @param {Options} options */
-function runEtcd({ name, cluster, directory, listenPeer, listenClient, peerTls, peerAutoTls }) {
+function runEtcd(options) {
+  const { name, cluster, directory, listenPeer, listenClient, peerTls, peerAutoTls } = options;
   const scheme = (peerTls ?? peerAutoTls) ? "https://" : "http://";
-  const own = discovering({ cluster }).peerAddress;
+  const own = discovering(options).peerAddress;
   const flags = {
     name,
     "data-dir": directory,
@@ -92,7 +101,7 @@ async function accepts(host, port) {
   return status === "fulfilled";
 }
 
-/** @param {import("./starts.slow.test.js").Request} request */
+/** @param {Request} request */
 async function start({ way, options, unset, port, hosts, awaited }) {
   const member = await WAYS[way]?.({ ...options, ...(unset !== undefined && { [unset]: undefined }) });
   try {
@@ -107,6 +116,8 @@ async function start({ way, options, unset, port, hosts, awaited }) {
 }
 
 for await (const line of createInterface({ input: process.stdin })) {
-  const outcome = await start(JSON.parse(line)).catch((error) => `${error.code}: ${error.message}`);
+  const outcome = await start(/** @type {Request} */ (JSON.parse(line))).catch(
+    (/** @type {NodeJS.ErrnoException} */ error) => `${error.code}: ${error.message}`,
+  );
   console.log(JSON.stringify(outcome));
 }

@@ -12,11 +12,17 @@ import {
   PUBLIC_HOSTS,
 } from "@quorate/test-support";
 import { afterAll, describe, expect, test } from "vitest";
+import type { ServerOptions } from "../../src/index.js";
+
+export interface Options extends Pick<ServerOptions, "directory" | "listenPeer" | "listenClient" | "peerTls" | "peerAutoTls"> {
+  readonly name: string;
+  readonly cluster: string;
+}
 
 /** What starter.mjs gets. */
 export interface Request {
   readonly way: string;
-  readonly options: object;
+  readonly options: Options;
   /** An option that is present but undefined, which JSON cannot express. */
   readonly unset?: string | undefined;
   readonly port: number;

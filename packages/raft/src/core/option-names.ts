@@ -40,7 +40,10 @@ export function nearestName(given: string, names: readonly string[], typosPerLet
     const differing = own.length + words.length - 2 * shared;
     const [one, other] = [words.join(""), own.join("")];
     // Swapped letters count as one typo.
-    const typos = Math.min(editDistance(one, other), [...one].sort().join() === [...other].sort().join() ? 1 : Number.POSITIVE_INFINITY);
+    const typos = Math.min(
+      editDistance(one, other),
+      Array.from(one).sort().join() === Array.from(other).sort().join() ? 1 : Number.POSITIVE_INFINITY,
+    );
     return Math.min(
       typos <= Math.min(4, typosPerLetter * Math.max(one.length, other.length)) ? typos : Number.POSITIVE_INFINITY,
       shared > 0 && differing <= 1 ? differing * 2.5 : Number.POSITIVE_INFINITY,

@@ -16,7 +16,10 @@ const EXTERNAL = "127.0.0.9";
 
 const unresolved = vi.hoisted(() => new Set<string>());
 
-vi.mock("node:os", async (original) => ({ ...(await original<object>()), networkInterfaces: () => ({ eth0: [{ address: "127.0.0.9", internal: false }] }) }));
+vi.mock("node:os", async (original) => ({
+  ...(await original<object>()),
+  networkInterfaces: () => ({ eth0: [{ address: "127.0.0.9", internal: false }] }),
+}));
 vi.mock(import("../../src/platform/tcp/names.js"), async (original) => ({
   ...(await original()),
   async resolveName(name: string) {
