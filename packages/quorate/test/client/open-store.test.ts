@@ -51,7 +51,7 @@ test("other processes can join a store that started alone", async () => {
   const initialMembers = `a=127.0.0.1:${first},b=127.0.0.1:${second}`;
   await expect(openStore({ ...SINGLE_MEMBER_TIMEOUTS, directory, cluster: initialMembers })).rejects.toMatchObject({
     code: "dataDirectory",
-    message: expect.stringContaining(`pass cluster: "a=127.0.0.1:${first}" and join: true in every process`),
+    message: expect.stringContaining(`pass cluster: "a=127.0.0.1:${first}", join: true and the same secret in every process`),
   });
 
   const cluster = `a=127.0.0.1:${first}`;
@@ -159,7 +159,11 @@ test.each<[string, unknown, string]>([
     { directory: join(folder, "unused"), name: "z", cluster: "a=127.0.0.1:1" },
     'name is "z", which is not an initial member in cluster (a): a node that joins later needs peerAddress',
   ],
-  ["a wildcard address", { directory: join(folder, "unused"), cluster: "a=0.0.0.0:1" }, "listenPeer may still be"],
+  [
+    "a wildcard address",
+    { directory: join(folder, "unused"), cluster: "a=0.0.0.0:1", listenPeer: "127.0.0.1:1" },
+    "listenPeer may still be",
+  ],
   ["too little memory", { directory: join(folder, "unused"), memoryBytes: 1 }, "memoryBytes is 1: give at least"],
 ])("%s is refused with the remedy", async (_, options, sentence) => {
   await expect(openStore(options as StoreOptions)).rejects.toMatchObject({

@@ -13,6 +13,15 @@ const raft = /** @type {typeof import("@quorate/raft")} */ (await import(RAFT_BU
 const quorate = /** @type {typeof import("quorate")} */ (await import(QUORATE_BUNDLE));
 const stateMachine = raft.defineMachine({ version: 1, initial: {}, commands: { nothing() {} } });
 const PATIENCE_MS = 30_000;
+/** @type {import("@quorate/raft").Ports["transport"]} */
+const SILENT = {
+  start: (handler) => handler.listening(),
+  setPeers() {},
+  send: () => false,
+  flush() {},
+  takeReadActivity: () => false,
+  close: (done) => done(),
+};
 
 /** @param {Options} options */
 function discovering({ name: _name, cluster, ...rest }) {
@@ -84,6 +93,12 @@ const WAYS = {
   openRaftNode: (options) => raft.openRaftNode({ ...options, stateMachine }),
   openRaftHost: (options) => raft.openRaftHost({ ...options, stateMachine }),
   openReplica: (options) => raft.openReplica({ ...discovering(options), stateMachine }),
+  "openReplica with a function": (options) => {
+    const { discover, directory } = discovering(options);
+    return raft.openReplica({ discover: () => discover, directory, stateMachine });
+  },
+  "openRaftNode with its own transport": (options) =>
+    raft.openRaftNode({ ...options, stateMachine }, { wrapPorts: (ports) => ({ ...ports, transport: SILENT }) }),
   openStore,
   "openStore with discover": (options) => openStore(discovering(options)),
   "openStore with thread": (options) => openStore({ ...options, thread: true }),
@@ -107,7 +122,7 @@ async function start({ way, options, unset, port, hosts, awaited }) {
   try {
     // A member whose name resolves to loopback listens on its other addresses a moment later.
     const deadline = performance.now() + PATIENCE_MS;
-    while (!(await accepts(awaited, port)) && performance.now() < deadline) await setTimeout(10);
+    while (awaited !== undefined && !(await accepts(awaited, port)) && performance.now() < deadline) await setTimeout(10);
     for (const host of hosts) if (await accepts(host, port)) return host.startsWith("127.") ? "loopback" : "open";
     return "closed";
   } finally {

@@ -28,7 +28,8 @@ export interface Request {
   readonly port: number;
   /** Where to look for the peer port. The first host that accepts a connection decides the outcome. */
   readonly hosts: readonly string[];
-  readonly awaited: string;
+  /** The host on which the port should open eventually. */
+  readonly awaited?: string;
 }
 
 const processes = new Processes();
@@ -135,11 +136,22 @@ describe("the peer port on loopback", () => {
 });
 
 const canIsolate = hasNamespaces();
-let isolated: Child | undefined;
+let namespace: Child | undefined;
+
+function isolated(): Child {
+  namespace ??= startStarter(true);
+  return namespace;
+}
 
 describe.skipIf(!canIsolate).each(Object.entries(IN_NAMESPACE))("the peer port on %s", (_name, place) => {
-  test.each(WAYS)("%s", (way) => {
-    isolated ??= startStarter(true);
-    return checkPeerPort(isolated, way, place, true);
-  });
+  test.each(WAYS)("%s", (way) => checkPeerPort(isolated(), way, place, true));
+});
+
+test.skipIf(!canIsolate).each([
+  // It is refused even though it would wait forever for an address of its own.
+  ["openReplica with a function", /^invalidArgument: .* is not on loopback/],
+  ["openRaftNode with its own transport", /^closed$/],
+])("%s, at a remote address and without credentials", async (way, outcome) => {
+  const options = { name: "a", cluster: "a=192.0.2.99:2380", directory: processes.folder() };
+  expect(await ask(isolated(), { way, options, port: 2380, hosts: [OWN] })).toMatch(outcome);
 });

@@ -126,9 +126,10 @@ describe("openReplica", () => {
     return replica;
   }
 
-  test("needs authentication only beyond loopback, and says so before it has found its own address", async () => {
-    await expect(open({ discover: () => ["192.0.2.1:2380"] })).rejects.toThrow("is not on loopback. Anyone who reaches");
-    await (await open({ discover: await loopback(1), expect: 1 })).ready;
+  test("needs no authentication on loopback", async () => {
+    const replica = await open({ discover: await loopback(1), expect: 1 });
+    await replica.ready;
+    expect(replica.status().ready).toBe(true);
   });
 
   test("replicas share one address list, each takes a free address, and the data outlives the first replica", async () => {

@@ -368,7 +368,7 @@ describe("listening and closing", () => {
   });
 
   test("listening on another machine's address fails", async () => {
-    const a = await endpoint("a", { listen: { host: "192.0.2.1", port: 2380 } });
+    const a = await endpoint("a", { listen: { host: "192.0.2.1", port: 2380 }, insecure: true });
     expect(a.error?.message).toContain("this machine has no such address");
   });
 

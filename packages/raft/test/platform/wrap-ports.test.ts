@@ -83,8 +83,7 @@ test("a replaced transport that would ignore the secret is refused", async () =>
   const directory = mkdtempSync(join(tmpdir(), "quorate-wrap-ports-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const [port] = await freePorts(1);
-  // The built-in transport never starts, so this address needs no credentials.
-  const options = { name: "a", cluster: "a=192.0.2.1:7400", directory, stateMachine: () => new Tally() };
+  const options = { name: "a", cluster: `a=127.0.0.1:${port}`, directory, stateMachine: () => new Tally() };
   const extras = { wrapPorts: (ports: Ports) => replacing(ports, `127.0.0.1:${port}`) };
   await expect(openRaftNode({ ...options, secret }, extras)).rejects.toThrow("secret does not protect");
   await (await openRaftNode(options, extras)).close();
