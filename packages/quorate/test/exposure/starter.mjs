@@ -13,7 +13,7 @@ const raft = /** @type {typeof import("@quorate/raft")} */ (await import(RAFT_BU
 const quorate = /** @type {typeof import("quorate")} */ (await import(QUORATE_BUNDLE));
 const stateMachine = raft.defineMachine({ version: 1, initial: {}, commands: { nothing() {} } });
 const PATIENCE_MS = 30_000;
-/** @type {import("@quorate/raft").Ports["transport"]} */
+/** @type {import("@quorate/raft/runtime").Ports["transport"]} */
 const SILENT = {
   start: (handler) => handler.listening(),
   setPeers() {},
