@@ -62,7 +62,7 @@ test.skipIf(isSkipped)(
     // A member that is upgraded without the variable refuses to start, and its data still opens with the old build.
     await cluster.stop("a");
     const refused = start("a", CLI);
-    expect([(await refused.ended).code, refused.errors]).toEqual([2, expect.stringContaining("--insecure-peers")]);
+    expect([(await refused.ended).code, refused.errors]).toEqual([2, expect.stringContaining("QUORATE_INSECURE_PEERS")]);
     start("a", OLD, INSECURE);
     await untilReady("a");
     for (const program of [CLI, OLD, CLI]) await roll(program, INSECURE);
