@@ -35,7 +35,7 @@ const SERVER = `
   const { run } = await import("./packages/quorate/dist/cli/program.js");
   await run(["serve", "--help"], {}, { out() {}, error() {} });
   await import("./packages/quorate/dist/cli/serve/run.js");
-  await import("./packages/quorate/dist/server/index.js");
+  await import("./packages/quorate/dist/embedded/attachable-server.js");
   await import("./packages/quorate/dist/server/open-client-port.js");`;
 
 test("a server does not load other commands, the checker, the simulator, defineMachine or optional dependencies", () => {

@@ -168,7 +168,7 @@ export async function openStore(options: StoreOptions<unknown>): Promise<Embedde
 export async function openServer(options: ServerOptions): Promise<QuorateServer> {
   const given = snapshotOf(options);
   await emptyContextReady;
-  return detached(async () => (await import("./server/index.js")).openServer(given));
+  return detached(async () => (await import("./embedded/attachable-server.js")).openAttachableServer(given));
 }
 
 /** A caller may reuse its options object for the next member before the import has finished. */

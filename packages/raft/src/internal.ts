@@ -31,7 +31,7 @@ export { timersStayFrozen, waitInRealTime } from "./platform/process/fake-timers
 export { freeBuffer } from "./platform/process/free-buffer.js";
 export { startWorker } from "./platform/process/start-worker.js";
 export { TIME } from "./platform/process/time-option.js";
-export { listenOptions } from "./platform/tcp/address.js";
+export { isLocalhost, isLoopback, listenOptions } from "./platform/tcp/address.js";
 export { rotatingLookup } from "./platform/tcp/dial.js";
 export { isLoopbackByName } from "./platform/tcp/loopback-name.js";
 export { WarningLimiter } from "./platform/tcp/warnings.js";

@@ -80,11 +80,15 @@ const actions: Actions = {
     servedUntilNow = true;
     // Created first, because a signal may arrive at any time.
     const stopRequested = Promise.race([stopSignal(), parentGone()]);
-    const [{ serve }, { allowV8Flags, openServer }] = await Promise.all([import("./serve/run.js"), import("../server/index.js")]);
+    const [{ serve }, { allowV8Flags }, { openAttachableServer }] = await Promise.all([
+      import("./serve/run.js"),
+      import("../server/index.js"),
+      import("../embedded/attachable-server.js"),
+    ]);
     allowV8Flags();
     // The link imports zod, and is only useful with a channel to the parent.
     const link = process.connected ? { processes: (await import("./dev/link.js")).linkToDev() } : {};
-    return await serve(settings, (options, extras) => openServer(options, { ...extras, ...link }), {
+    return await serve(settings, (options, extras) => openAttachableServer(options, { ...extras, ...link }), {
       print: (line) => (jsonStatus ? errors : output).log(line),
       wantsReports: jsonStatus || process.connected === true,
       report: (report) => {

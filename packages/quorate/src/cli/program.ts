@@ -87,6 +87,9 @@ Run one replica of a self-managing cluster, with QUORATE_SECRET set:
   quorate serve --data ./data --discover dns:quorate-peers:2380 --expect 3 \\
     --client-listen 0.0.0.0:2379
 
+A client port beyond loopback serves only health checks and metrics until you enable authentication (see quorate auth --help),
+require client certificates, or set --insecure-clients.
+
 Every option can also be set by a variable, such as QUORATE_CLIENT_LISTEN, or in the --config file. Flags override variables,
 which override the file.
 

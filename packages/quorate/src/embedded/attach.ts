@@ -60,16 +60,16 @@ export function hasLiveNode(directory: string): Promise<boolean> {
   return isListening(directory, "node");
 }
 
-/** Whether an embedded member with a local socket runs in the directory, even if it is not serving yet. */
+/** Whether a store or server with a local socket runs in the directory, even if it is not serving yet. */
 export async function hasLiveSocket(directory: string): Promise<boolean> {
   return (await isListening(directory, "grpc")) || (await isListening(directory, "http"));
 }
 
 /**
- * Whether an embedded store with a local socket uses the directory, or used it last. A stopped store counts, so that a command
+ * Whether a store or server with a local socket uses the directory, or used it last. A stopped store counts, so that a command
  * fails during a restart instead of reaching some other store.
  */
-export async function belongsToEmbeddedStore(directory: string): Promise<boolean> {
+export async function belongsToStore(directory: string): Promise<boolean> {
   if (!existsSync(socketFolder(directory))) return false;
   return (await hasLiveSocket(directory)) || !(await isDirectoryLocked(directory).catch(() => false));
 }
@@ -95,7 +95,7 @@ async function whyNoSocket(directory: string): Promise<string> {
   if (await isListening(directory, "grpc"))
     return "the application runs an earlier version of Quorate, which does not support this command: upgrade it";
   return (
-    "the process that uses this directory has no local socket, because it is still starting, is a server, has localSocket: false, " +
+    "the process that uses this directory has no local socket, because it is still starting, is quorate etcd, has localSocket: false, " +
     "or runs an earlier version of Quorate: try again, or pass a server's client address with --endpoints"
   );
 }

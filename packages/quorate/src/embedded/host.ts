@@ -3,8 +3,7 @@
 import type { Log } from "../client/index.js";
 import { GrpcServer } from "../server/index.js";
 import { controlRoutes } from "./control/service.js";
-import { LocalServices } from "./local-services.js";
-import { untilServing } from "./member.js";
+import { LocalServices, untilServing } from "./local-services.js";
 import { openMember } from "./open-member.js";
 import { digestsOf } from "./option-digests.js";
 import type { MemberOptions } from "./options.js";
@@ -28,7 +27,7 @@ export interface Launcher {
 export async function startHost(options: MemberOptions, log: Log): Promise<Host> {
   const server = await openMember(options, log);
   const control = new GrpcServer({ routes: controlRoutes(server, digestsOf(options)) });
-  const services = new LocalServices(server, options, log);
+  const services = new LocalServices(server, options, (message) => log.warnOnce(message));
   let closing: Promise<void> | null = null;
 
   const stop = async (isHandover: boolean): Promise<void> => {

@@ -2,8 +2,8 @@
 import { resolve } from "node:path";
 import { type Log, StoreError } from "../client/index.js";
 import { LocalChannel } from "./local-channel.js";
-import { LocalServices } from "./local-services.js";
-import { clientAddressOf, type Member, metricsOf, notStartedError, untilServing } from "./member.js";
+import { LocalServices, untilServing } from "./local-services.js";
+import { clientAddressOf, type Member, metricsOf, notStartedError } from "./member.js";
 import { openMember } from "./open-member.js";
 import type { MemberOptions } from "./options.js";
 
@@ -11,13 +11,11 @@ export async function openInProcess(options: MemberOptions, log: Log): Promise<M
   const server = await openMember(options, log);
   const directory = resolve(options.directory);
   const serving = untilServing(server);
-  const services = options.localSocket === false ? null : new LocalServices(server, { ...options, directory }, log);
-  // The store itself needs no socket, so it opens without one.
-  void services
-    ?.serveHttp()
-    .then(() => serving)
-    .then(() => services.serveGrpc())
-    .catch((error: Error) => log.warn(`the quorate command cannot attach to this store: ${error.message}`));
+  const services =
+    options.localSocket === false
+      ? null
+      : new LocalServices(server, { ...options, directory }, (message) => log.warnOnce(message));
+  services?.serveCommands();
   let hasStarted = false;
   void server.started.then(() => {
     hasStarted = true;

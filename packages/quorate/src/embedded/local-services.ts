@@ -2,7 +2,6 @@
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import type { LocalListener } from "@quorate/raft/internal";
-import type { Log } from "../client/index.js";
 import {
   availableMemory,
   GrpcServer,
@@ -12,6 +11,7 @@ import {
   type QuorateServer,
   SERVER_STOPPED,
   TOO_MANY_REQUESTS,
+  untilReplayed,
 } from "../server/index.js";
 import { listenLocally, prepareSocketFolder, type SocketName } from "./local-socket.js";
 import type { MemberOptions } from "./options.js";
@@ -22,7 +22,7 @@ const GRACE_MS = 1000;
 export class LocalServices {
   readonly #server: QuorateServer;
   readonly #options: MemberOptions;
-  readonly #log: Log;
+  readonly #warn: (message: string) => void;
   readonly #listeners: Promise<LocalListener>[] = [];
   readonly #httpSockets = new Set<Socket>();
   #grpc: GrpcServer | null = null;
@@ -30,8 +30,8 @@ export class LocalServices {
   #isClosed = false;
 
   /** The directory must be an absolute path, because the working directory may change. */
-  constructor(server: QuorateServer, options: MemberOptions, log: Log) {
-    this.#log = log;
+  constructor(server: QuorateServer, options: MemberOptions, warn: (message: string) => void) {
+    this.#warn = warn;
     this.#server = server;
     this.#options = options;
   }
@@ -43,6 +43,14 @@ export class LocalServices {
     const listener = listenLocally(this.#options.directory, name, (socket) => accept(socket.unref()));
     this.#listeners.push(listener);
     (await listener).unref();
+  }
+
+  /** For a member that only the `quorate` command attaches to. It works without the sockets, so a failure is only a warning. */
+  serveCommands(): void {
+    this.serveHttp()
+      .then(() => untilServing(this.#server))
+      .then(() => this.serveGrpc())
+      .catch((error: Error) => this.#warn(`the quorate command cannot attach to this store: ${error.message}`));
   }
 
   /** Must not be called before the member is serving (see `untilServing`). */
@@ -69,7 +77,7 @@ export class LocalServices {
       this.#http.then(
         (http) => socket.destroyed || http.emit("connection", socket),
         (error: Error) => {
-          this.#log.warnOnce(`the local socket cannot serve the console or quorate member: ${error.message}`);
+          this.#warn(`the local socket cannot serve the console or quorate member: ${error.message}`);
           socket.destroy();
         },
       );
@@ -83,4 +91,10 @@ export class LocalServices {
     for (const socket of this.#httpSockets) socket.destroy();
     await this.#grpc?.stop(GRACE_MS);
   }
+}
+
+/** Calls must wait for this. A watch that was created while the log is being replayed would report old writes as new. */
+export async function untilServing(server: QuorateServer): Promise<void> {
+  await server.started;
+  await untilReplayed(server.node);
 }

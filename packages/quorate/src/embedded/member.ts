@@ -1,7 +1,7 @@
 /** What a store needs from its cluster member, which may run in this thread, in a worker thread or in another process. */
 import type { RaftNode } from "@quorate/raft";
 import { type Channel, invalid, StoreError } from "../client/index.js";
-import { type QuorateServer, type Readiness, untilReplayed } from "../server/index.js";
+import type { QuorateServer, Readiness } from "../server/index.js";
 
 /** The part of a `RaftNode` that an embedded store exposes. Data is accessed through the store. */
 export type StoreNode = Pick<RaftNode, "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup">;
@@ -30,10 +30,4 @@ export function clientAddressOf({ clientAddress }: QuorateServer): string | null
 export async function metricsOf({ metrics }: QuorateServer): Promise<string> {
   if (metrics === null) throw invalid("metrics are disabled: pass metrics: true to openStore");
   return metrics.text();
-}
-
-/** Calls must wait for this. A watch that was created while the log is being replayed would report old writes as new. */
-export async function untilServing(server: QuorateServer): Promise<void> {
-  await server.started;
-  await untilReplayed(server.node);
 }

@@ -22,7 +22,7 @@ export interface StoreOptions<Value = string, Input = Value> extends Partial<Omi
    * error, and so is an option such as `name` without either. Replicas that each form their own cluster could all hold the same lock.
    */
   readonly singleNode?: boolean | undefined;
-  /** The host:port on which to serve other clients, such as etcdctl. Default: no client port. */
+  /** The host:port on which to serve other clients, such as etcdctl. Beyond loopback, see `insecureClients`. Default: no client port. */
   readonly listenClient?: string | undefined;
   /** How values are encoded. Default: `text`. */
   readonly codec?: Codec<Value, Input> | undefined;

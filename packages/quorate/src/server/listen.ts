@@ -55,7 +55,7 @@ export async function listenOnAll(
     everything: {},
     grpc: { http: only([]) },
     http: { servesGrpc: false },
-    monitoring: { servesGrpc: false, http: only(routes.filter(({ path }) => MONITORING_PATH.test(path))) },
+    monitoring: { servesGrpc: false, isPublic: true, http: only(routes.filter(({ path }) => MONITORING_PATH.test(path))) },
   };
   const bound: string[] = [];
   for (const { address, accepts, serves = "everything", option = "clientListeners" } of listeners)

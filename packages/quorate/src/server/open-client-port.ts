@@ -6,7 +6,6 @@ import { httpRouter } from "../transport/http/router.js";
 import { ClientPort } from "../transport/port/client-port.js";
 import type { ConnectionLimit } from "../transport/port/connection-limit.js";
 import { Gateway } from "./gateway/gateway.js";
-import { withHostCheck } from "./gateway/guard.js";
 import { listen, listenOnAll } from "./listen.js";
 import type { ServerOptions } from "./options/table.js";
 import { guardOf } from "./tls/guard.js";
@@ -25,6 +24,8 @@ interface Parts {
 interface BoundPort {
   /** The first address, as host:port or a path. */
   readonly address: string;
+  /** Whether any address needs authentication. */
+  readonly isExposed: boolean;
   stop(graceMs: number): Promise<void>;
 }
 
@@ -38,7 +39,15 @@ export async function openClientPort(options: ServerOptions, parts: Parts): Prom
   const gateway = new Gateway(options.gateway ?? true, grpc.host, ready);
   pipeline.register(gateway.routes(pipeline.endpoints));
   const router = httpRouter(pipeline.httpRoutes, (path) => gateway.page(path) ?? unsupported.page(path));
-  const port = new ClientPort({ grpc, http: withHostCheck(router, options.gateway), guard, ready, connections, warn });
+  const port = new ClientPort({
+    grpc,
+    http: router,
+    guard,
+    isPublic: options.insecureClients === true,
+    ready,
+    connections,
+    warn,
+  });
   const stop = async (graceMs: number): Promise<void> => {
     guard.stop();
     await gateway.stop(graceMs);
@@ -49,7 +58,7 @@ export async function openClientPort(options: ServerOptions, parts: Parts): Prom
       clientListeners === undefined
         ? await listen(port, listenClient)
         : await listenOnAll(port, clientListeners, guard, pipeline.httpRoutes);
-    return { address, stop };
+    return { address, isExposed: port.isExposed, stop };
   } catch (error) {
     await stop(0);
     throw error;

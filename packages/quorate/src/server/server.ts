@@ -7,6 +7,7 @@
 import type { Server } from "node:http";
 import type { Alarm, OpenExtras, RaftNode, ReplicaExtras } from "@quorate/raft";
 import type { HostAndPort, NUMERIC_OPTIONS } from "@quorate/raft/internal";
+import { PORT_CLOSED_REASON } from "../api/auth/closed-port.js";
 import {
   type AutoCompaction,
   Backend,
@@ -24,6 +25,7 @@ import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "../tran
 import { authSettingsOf } from "./auth-settings.js";
 import { Consoles } from "./console/consoles.js";
 import type { ProcessControl } from "./console/options.js";
+import { HostCheck } from "./http/host-check.js";
 import { httpRoutes } from "./http/routes.js";
 import { LeaderWatch } from "./leader-watch.js";
 import { openDiscoveredMember, openStaticMember, type ServerMember } from "./member.js";
@@ -65,7 +67,10 @@ export interface QuorateServer extends AsyncDisposable {
   readonly started: Promise<void>;
   /** Resolves when the member is ready for the first time. Stays pending if the server fails or closes first. */
   readonly ready: Promise<void>;
-  /** A member is ready while calls through it succeed. With `discover`, it must also vote if its vote is needed. */
+  /**
+   * A member is ready while calls through it succeed. With `discover`, it must also vote if its vote is needed. Unlike `ready`, this
+   * also requires that the client port is not closed for lack of authentication (see `insecureClients`).
+   */
   readiness(): Readiness;
   /** The conditions that discovery has found and that need an operator, such as a second cluster. */
   alarms(): readonly Alarm[];
@@ -96,6 +101,8 @@ export interface ServerExtras extends OpenExtras {
   readonly hasLocalSocket?: boolean;
   /** If true, a new member holds back gRPC clients until it has caught up, as in etcd. They would otherwise see an empty store. */
   readonly holdsUntilCaughtUp?: boolean;
+  /** If true, host names are checked only if `gateway.allowedHosts` lists some, even on loopback. */
+  readonly checksHostsLikeEtcd?: boolean;
   /** Receives operator warnings other than the node's events. Defaults to `process.emitWarning`. */
   readonly warn?: (message: string) => void;
   /** Receives the decisions, waits and alarms of discovery. By default, the problems among them go to `warn`. */
@@ -131,8 +138,12 @@ export function loadClientPort(): NonNullable<typeof clientPortModule> {
   return clientPortModule;
 }
 
+export function emitWarning(message: string): void {
+  process.emitWarning(message, "QuorateWarning");
+}
+
 export async function openServer(given: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {
-  const warn = extras.warn ?? ((message: string) => process.emitWarning(message, "QuorateWarning"));
+  const warn = extras.warn ?? emitWarning;
   const options = readServerOptions(given);
   const listenClient = checkServerOptions(options, extras.clientPort);
   const memoryLimitBytes = availableMemory(options.memoryBytes);
@@ -163,11 +174,19 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     });
     nodeFailed = follow(backend, leaders);
     const clientUrls = port === null ? [] : clientUrlsOf(options, port.address, opened.peerAddress());
-    consoles.start(clientUrls);
+    front.hosts.allowUrls(clientUrls);
+    consoles.start();
     void resetRootPasswordIfAsked(node, options.directory, warn, publishing.signal);
     published = publish(backend, options.publishedName ?? node.status().id, clientUrls, publishing.signal);
   });
   if (options.discover === undefined) await started;
+
+  // Stale reads do not wait for overdue keys to be deleted, so the first of them must come after that.
+  const ready = started.then(() => opened.ready).then(() => backendNow().leases.deadlines.barrier() ?? undefined);
+  void ready.then(
+    () => warnWhenClosed(front, warn),
+    () => undefined,
+  );
 
   let closing: Promise<void> | null = null;
   const close: QuorateServer["close"] = ({ leave = true } = {}) => {
@@ -201,17 +220,28 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     endpoints: pipeline.endpoints,
     metrics,
     started,
-    // Stale reads do not wait for overdue keys to be deleted, so the first of them must come after that.
-    ready: started.then(() => opened.ready).then(() => backendNow().leases.deadlines.barrier() ?? undefined),
+    ready,
     failed: Promise.race([opened.failed, started.then(() => nodeFailed)]),
     readiness() {
-      const reason = notReadyReason();
+      const reason = notReadyReason() ?? front.closedReason();
       return { ready: reason === null, reason };
     },
     alarms: opened.alarms,
     close,
     [Symbol.asyncDispose]: () => close(),
   };
+}
+
+/** Warns if the client port is closed, and again whenever it closes. The member must have caught up. */
+function warnWhenClosed({ services, closedReason }: FrontEnd, warn: (message: string) => void): void {
+  let last: string | null = null;
+  const check = (): void => {
+    const reason = closedReason();
+    if (reason !== null && last === null) warn(reason);
+    last = reason;
+  };
+  check();
+  services.authority.onChange(check);
 }
 
 /** Creates the services, and binds the client port. */
@@ -222,6 +252,7 @@ async function openFrontEnd(setup: Setup) {
   const leaders = new LeaderWatch(NO_LEADER_TIMEOUTS * electionTimeoutMs);
   const maxConnections = chooseConnectionLimit(options.maxConnections, memory.maxConnections, descriptorLimit(), warn);
   const connections = new ConnectionLimit(maxConnections, warn);
+  const hosts = new HostCheck(options, extras.checksHostsLikeEtcd === true);
   const services = createServices({
     backend,
     leader: leaders,
@@ -230,7 +261,7 @@ async function openFrontEnd(setup: Setup) {
     snapshotFormat: options.snapshotFormat,
     auth: authSettingsOf(options.auth),
     threadLimit: threadLimit(),
-    interceptors: extras.interceptors ?? [],
+    interceptors: [hosts.intercept, ...(extras.interceptors ?? [])],
     warn,
   });
   const { pipeline, watches, backendNow } = services;
@@ -247,7 +278,10 @@ async function openFrontEnd(setup: Setup) {
   const metrics = extras.metrics === false ? null : new ServerMetrics(metered, options.heartbeatIntervalMs);
   const notReadyReason = (): string | null => (setup.member === null ? "the member is starting" : setup.member.notReadyReason());
   const discovery = options.discover === undefined ? null : { isSearching: () => setup.backend === null, notReadyReason };
-  pipeline.register(httpRoutes(backendNow, metrics, discovery));
+  // Until the port is bound, it is not known to be safe.
+  let isExposed = true;
+  const closedReason = (): string | null => (isExposed && !services.authority.state.enabled ? PORT_CLOSED_REASON : null);
+  pipeline.register(httpRoutes(backendNow, metrics, discovery, options.insecureClients === true ? null : closedReason));
   const consoles = await Consoles.open(options, pipeline, {
     backend,
     backendNow,
@@ -263,7 +297,8 @@ async function openFrontEnd(setup: Setup) {
   });
   const parts = { listenClient, services, grpc, connections, ready, warn };
   const port = extras.clientPort === false ? null : await (await loadClientPort()).openClientPort(options, parts);
-  return { services, leaders, metrics, consoles, port, notReadyReason, setReady };
+  isExposed = port?.isExposed === true;
+  return { services, leaders, metrics, consoles, hosts, port, notReadyReason, closedReason, setReady };
 }
 
 /** Opens the Raft node. If that fails, it closes the client port again. */

@@ -2,9 +2,14 @@
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import type { Caller } from "./context.js";
+import type { Caller, Via } from "./context.js";
 
 const certificateNames = new WeakMap<Duplex, string>();
+const vias = new WeakMap<Duplex, Via>();
+
+export function recordVia(socket: Socket, address: Omit<Via, "isEncrypted">): void {
+  vias.set(socket, { ...address, isEncrypted: "encrypted" in socket });
+}
 
 /**
  * Records the name in a verified client certificate. Must be called as soon as the handshake completes: a TLS 1.2 client can
@@ -23,6 +28,8 @@ export function shareCaller(socket: Socket, relayed: Duplex): void {
   Object.assign(relayed, { remoteAddress: socket.remoteAddress, encrypted: true });
   const name = certificateNames.get(socket);
   if (name !== undefined) certificateNames.set(relayed, name);
+  const via = vias.get(socket);
+  if (via !== undefined) vias.set(relayed, via);
 }
 
 function isVerified(socket: Socket): socket is TLSSocket {
@@ -35,5 +42,6 @@ export function callerOf(transport: "grpc" | "http", socket: Duplex & { readonly
     // A dual-stack listener reports IPv4 clients as IPv4-mapped IPv6 addresses.
     address: socket.remoteAddress?.replace(/^::ffff:/, "") ?? null,
     certificateName: certificateNames.get(socket) ?? null,
+    via: vias.get(socket),
   };
 }

@@ -11,6 +11,17 @@ export interface Caller {
   readonly address: string | null;
   /** The common name of the client's TLS certificate. Null unless the certificate was verified against the trusted CA. */
   readonly certificateName: string | null;
+  /** Absent unless the request came through the client port. */
+  readonly via?: Via | undefined;
+}
+
+/** How a connection reached the client port. It describes the listen address, because a proxy hides the caller's address. */
+export interface Via {
+  /** False for a wildcard address and for a Unix socket. */
+  readonly isLoopback: boolean;
+  /** Other machines can reach the address, and only authentication can keep them out. */
+  readonly isExposed: boolean;
+  readonly isEncrypted: boolean;
 }
 
 /** The user that a caller has proved to be. store/auth/identity.ts describes the kinds. */

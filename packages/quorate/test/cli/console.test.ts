@@ -42,7 +42,7 @@ test("the console needs its link, checks the host and the origin, and is read-on
   const [readOnly, link] = await Promise.all([serve(directory, false), serve(directory, true)]);
   for (const path of ["/console/", `/${"0".repeat(32)}/console/`, new URL(readOnly).pathname, "../quorate/v1/"])
     expect(await put(new URL(path, link))).toMatch(/^403 open the link/);
-  expect(await put(link, { host: "other.example" })).toMatch(/^403 .*host name/);
+  expect(await put(link, { host: "other.example" })).toMatch(/^421 .*host name/);
   expect(await put(link, { origin: "http://other.example" })).toMatch(/^403 .*its own page/);
 
   const claim = { "quorate-console-actions": "true" };

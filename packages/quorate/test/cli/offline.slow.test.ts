@@ -145,7 +145,7 @@ describe("log", () => {
   });
 
   it("corruption is reported with its location and exit code 2, as is a missing directory", async () => {
-    cpSync(path("b"), path("damaged"), { recursive: true, filter: (from) => !/\/lock\./.test(from) });
+    cpSync(path("b"), path("damaged"), { recursive: true, filter: (from) => !/\/lock\.|\.sock$/.test(from) });
     const segment =
       readdirSync(join(path("damaged"), "log"))
         .filter((name) => name.endsWith(".segment"))
@@ -389,7 +389,7 @@ describe("--bump-revision and --mark-compacted", () => {
   it("recover: bumps the revision too, and a refused value leaves both directories untouched", async () => {
     const [peer = 0, port = 0] = await freePorts(2);
     const source = path("survivor");
-    cpSync(longest, source, { recursive: true, filter: (from) => !/\/(lock\.|do-not-start)/.test(from) });
+    cpSync(longest, source, { recursive: true, filter: (from) => !/\/(lock\.|do-not-start)|\.sock$/.test(from) });
     const words = ["recover", source, "--name", "c", "--peer-address", `127.0.0.1:${peer}`, "--yes"];
     expect(await quorate(...words, ...bump(2 ** 52))).toMatchObject({
       code: 1,

@@ -153,7 +153,8 @@ test("a command that cannot attach says why", async () => {
   await using _waiting = await open(waiting, { ...discovery, waitUntilReady: false, logger: recordingLogger() });
   const cases = [
     [`get a --data ${hidden}`, /^1 .*has no local socket.*localSocket: false/],
-    [`console --data ${served}`, /^1 .*has no local socket.*--endpoints/],
+    [`console --data ${hidden}`, /^1 .*has no local socket.*--endpoints/],
+    [`auth status --data ${served}`, /^0 Authentication Status: false/],
     [`status --data ${waiting}`, /^1 .*not serving yet: .*the registry is down/],
     [`get a --data ${empty}`, /^1 .*is not a data directory/],
     [`lock a --data ${empty}/missing -- true`, /^125 .*no such directory/],

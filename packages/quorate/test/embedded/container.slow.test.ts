@@ -39,12 +39,20 @@ test("commands attach to the store in QUORATE_DATA, unless they are given anothe
   expect(await quorate("get key", { env })).toMatch(/^1 .*no store is running in this directory/);
 });
 
-test("QUORATE_DATA is ignored if a server uses the directory, even one that an embedded store has used before", async () => {
-  const { env, store } = await application();
-  await store.close();
+test("commands attach to a server in QUORATE_DATA", async () => {
+  const env = { QUORATE_DATA: processes.folder() };
   const [client, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const server = processes.node("server", CLI, ["serve", "--name=a", `--cluster=a=${peer}`, `--client-listen=${client}`], env);
-  await server.waitForLine((line) => line.includes("serves clients"), "that it serves");
+  await server.waitForLine((line) => line.includes("is leader"), "that it leads");
+  expect(await quorate(`put key served --endpoints ${client}`)).toBe("0 OK");
+  expect(await quorate("get key", { env })).toBe("0 key\nserved");
+  for (const command of ["status", "member list", "auth status"]) expect(await quorate(command, { env })).toMatch(/^0 /);
+});
+
+test("QUORATE_DATA is ignored if the directory's member has no socket, even if an earlier one had", async () => {
+  const { env, store } = await application();
+  await store.close();
+  await using _member = await openStore({ directory: env.QUORATE_DATA, localSocket: false });
   // Unlike other commands, a backup has no default endpoint, so this one shows the decision without connecting anywhere.
   for (const QUORATE_DATA of [env.QUORATE_DATA, processes.folder()])
     expect(await quorate("backup -", { env: { QUORATE_DATA } })).toMatch(/^2 .*the source is missing/);

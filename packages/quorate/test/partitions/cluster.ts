@@ -18,7 +18,7 @@ export class Cluster extends ProcessCluster {
     super(processes, new Map(network.hosts.map((name) => [name, addressesAt(network.addressOf(name))])));
     for (const name of this.names) {
       const command = kind === "quorate" ? this.serveCommand(name) : [...this.etcdCommand(name), "--logger", "zap"];
-      this.spawn(name, network.on(name, command), { QUORATE_SECRET: SECRET });
+      this.spawn(name, network.on(name, command), { QUORATE_SECRET: SECRET, QUORATE_INSECURE_CLIENTS: "true" });
     }
     this.#clients = this.endpoints.map((endpoint) => connect([endpoint], 1000));
   }

@@ -71,7 +71,7 @@ describe("a client that offers both protocols", () => {
     expect(await send("HEAD", "/metrics")).toMatchObject({ status: 200, text: "" });
     expect(await send("GET", "/missing")).toMatchObject({ status: 404 });
     expect(await send("GET", "/console/")).toMatchObject({ status: 200, type: expect.stringContaining("text/html") });
-    expect(await send("GET", "/console/", undefined, { ":authority": "other.example" })).toMatchObject({ status: 403 });
+    expect(await send("GET", "/console/", undefined, { ":authority": "other.example" })).toMatchObject({ status: 421 });
   });
 
   test("can use the gateway, with large bodies and streams, but not from a web page", async () => {
@@ -98,7 +98,12 @@ describe("a client that offers both protocols", () => {
   test("is identified by its address and its certificate", async () => {
     const port = await startPort({ http: ({ socket }, response) => response.end(JSON.stringify(callerOf("http", socket))) });
     const { text } = await (await openSession(port)).send("GET", "/");
-    expect(JSON.parse(text)).toEqual({ transport: "http", address: "127.0.0.1", certificateName: "ann" });
+    expect(JSON.parse(text)).toEqual({
+      transport: "http",
+      address: "127.0.0.1",
+      certificateName: "ann",
+      via: { isLoopback: true, isExposed: false, isEncrypted: true },
+    });
   });
 
   test("holds a connection slot for each request, until it cancels the request", async () => {

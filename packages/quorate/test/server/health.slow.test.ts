@@ -21,10 +21,13 @@ describe("a healthy member", () => {
     ["/livez", "ok\n"],
     ["/livez?verbose", "[+]serializable_read ok\nok\n"],
     ["/readyz", "ok\n"],
-    ["/readyz?verbose", "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n"],
+    [
+      "/readyz?verbose",
+      "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\n[+]client_access ok\nok\n",
+    ],
     [
       "/readyz?verbose&exclude=linearizable_read&exclude=data_corruption&exclude=unknown",
-      "[+]serializable_read ok\n[+]non_learner ok\nok\n",
+      "[+]serializable_read ok\n[+]non_learner ok\n[+]client_access ok\nok\n",
     ],
     ["/readyz/linearizable_read?verbose", "[+]linearizable_read ok\nok\n"],
   ])("%s", async (path, text) => {

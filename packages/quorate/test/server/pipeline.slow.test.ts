@@ -213,8 +213,9 @@ test("the caller has the name in its verified certificate", async ({ onTestFinis
     session.on("error", reject).request(headers).on("close", resolve).on("error", reject).resume().end(frame(EMPTY));
   });
   session.close();
+  const via = { isLoopback: true, isExposed: false, isEncrypted: true };
   expect(seen.map(({ caller }) => caller)).toEqual([
-    { transport: "http", address: "127.0.0.1", certificateName: "alice" },
-    { transport: "grpc", address: "127.0.0.1", certificateName: "alice" },
+    { transport: "http", address: "127.0.0.1", certificateName: "alice", via },
+    { transport: "grpc", address: "127.0.0.1", certificateName: "alice", via },
   ]);
 });

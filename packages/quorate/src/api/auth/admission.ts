@@ -3,9 +3,10 @@ import { AuthFaults, type Identity } from "../../store/index.js";
 import type { CallContext } from "../../transport/context.js";
 import { GrpcError } from "../../transport/grpc/status.js";
 import type { Backend } from "../backend.js";
-import { faultError } from "../errors.js";
+import { faultError, NO_LEADER } from "../errors.js";
 import { timeoutOf } from "../store-access.js";
 import type { Authority } from "./authority.js";
+import { isClosedTo, isExposed, PORT_CLOSED } from "./closed-port.js";
 import type { Guarded } from "./policies.js";
 
 /** How long a refusal waits for this member to catch up. */
@@ -37,11 +38,23 @@ export class Admission {
 
   /**
    * Whether the cluster has never had a user, as far as this endpoint needs to know. Authentication cannot be enabled until every
-   * member knows that users exist, so only a member without any state can be wrong about it.
+   * member knows that users exist, so only a member without any state can be wrong about it. An exposed port always needs a decision.
    */
-  get isUnneeded(): boolean {
+  isUnneeded(context: CallContext): boolean {
     const { state, hasState } = this.#host.authority;
-    return !state.isAvailable && (hasState || this.#policy.timing !== "cluster");
+    return !state.isAvailable && (hasState || this.#policy.timing !== "cluster") && !isExposed(context);
+  }
+
+  isClosedTo(context: CallContext): boolean {
+    return isClosedTo(context, this.#host.authority.state);
+  }
+
+  /** Calls `close` if authentication is disabled while a stream is open on an exposed port. Returns a function that stops this. */
+  onClosed(context: CallContext, close: (error: GrpcError) => void): (() => void) | null {
+    if (!isExposed(context)) return null;
+    return this.#host.authority.onChange(() => {
+      if (this.isClosedTo(context)) close(PORT_CLOSED);
+    });
   }
 
   /** An allowed request is normally decided synchronously, so that requests stay in order. */
@@ -55,13 +68,18 @@ export class Admission {
 
   #decideAs(identity: Identity, request: Uint8Array, context: CallContext): Decision | Promise<Decision> {
     const decision = this.#check(identity, request, context);
-    return decision.refusal === null || !this.#host.hasLeader() ? decision : this.#confirmRefusal(request, context);
+    if (decision.refusal === null) return decision;
+    return this.#host.hasLeader() ? this.#confirmRefusal(request, context) : unconfirmed(decision);
   }
 
   /** The token or the permission may be so new that this member has not applied it yet. */
   async #confirmRefusal(request: Uint8Array, context: CallContext): Promise<Decision> {
-    await this.#catchUp(Math.min(timeoutOf(context), CONFIRM_REFUSAL_MS)).catch(() => undefined);
-    return this.#check(await this.#host.authority.identify(context), request, context);
+    const isCaughtUp = await this.#catchUp(Math.min(timeoutOf(context), CONFIRM_REFUSAL_MS)).then(
+      () => true,
+      () => false,
+    );
+    const decision = this.#check(await this.#host.authority.identify(context), request, context);
+    return isCaughtUp ? decision : unconfirmed(decision);
   }
 
   async #decideCaughtUp(request: Uint8Array, context: CallContext): Promise<Decision> {
@@ -74,7 +92,7 @@ export class Admission {
   }
 
   #check(identity: Identity, request: Uint8Array, context: CallContext): Decision {
-    if (!this.#host.authority.state.isAvailable) return { context, refusal: null };
+    if (!this.#host.authority.state.isAvailable && !isExposed(context)) return { context, refusal: null };
     const recheck = (): void => {
       const refusal = this.#refusal(identity, request, context);
       if (refusal !== null) throw refusal;
@@ -84,11 +102,17 @@ export class Admission {
 
   #refusal(identity: Identity, request: Uint8Array, context: CallContext): GrpcError | null {
     const { authority } = this.#host;
-    if (!authority.state.enabled || identity.kind === "system") return null;
+    if (!authority.state.enabled) return isExposed(context) ? PORT_CLOSED : null;
+    if (identity.kind === "system") return null;
     const verdict = this.#policy.rule(authority.accessOf(identity), request, context);
     if (verdict === null || verdict instanceof GrpcError) return verdict;
     return COMMON_REFUSALS.get(verdict) ?? faultError(verdict);
   }
+}
+
+/** A member that is behind cannot tell whether authentication is disabled, so the client must be free to try another member. */
+function unconfirmed(decision: Decision): Decision {
+  return decision.refusal === PORT_CLOSED ? { ...decision, refusal: NO_LEADER } : decision;
 }
 
 /** A transport shares one context between calls, so the identity of a call needs a context of its own. */

@@ -36,7 +36,7 @@ function guardHandler(handle: Handler, admission: Admission, bytesOf: (request: 
     return handle(request, context);
   };
   return (request, context) => {
-    if (admission.isUnneeded) return handle(request, context);
+    if (admission.isUnneeded(context)) return handle(request, context);
     const decision = admission.decide(bytesOf(request), context);
     return decision instanceof Promise ? decision.then((decided) => follow(request, decided)) : follow(request, decision);
   };
@@ -46,7 +46,7 @@ function guardHandler(handle: Handler, admission: Admission, bytesOf: (request: 
 function checkedAgain(handle: Handler, admission: Admission, bytesOf: (request: never) => Uint8Array): Handler {
   return async (request, context) => {
     const response = await handle(request, context);
-    const refusal = admission.isUnneeded ? null : (await admission.decide(bytesOf(request), context)).refusal;
+    const refusal = admission.isUnneeded(context) ? null : (await admission.decide(bytesOf(request), context)).refusal;
     if (refusal !== null) throw refusal;
     return response;
   };

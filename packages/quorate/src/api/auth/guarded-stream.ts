@@ -21,6 +21,7 @@ export class GuardedStream implements StreamCall, StreamListener {
   context: CallContext;
   readonly #call: StreamCall;
   readonly #guard: StreamGuard;
+  #stopFollowing: (() => void) | null = null;
   #listener: StreamListener | null = null;
   /** What arrived while a decision was pending. The stream is paused then, so this holds little more than one frame. */
   #backlog: (() => void)[] = [];
@@ -57,6 +58,7 @@ export class GuardedStream implements StreamCall, StreamListener {
   ended(): void {
     this.#isOver = true;
     this.#backlog = [];
+    this.#stopFollowing?.();
     this.#listener?.ended();
   }
 
@@ -86,7 +88,7 @@ export class GuardedStream implements StreamCall, StreamListener {
 
   #admit(request: Uint8Array, proceed: () => void): void {
     const { admission } = this.#guard;
-    if (admission.isUnneeded) return proceed();
+    if (admission.isUnneeded(this.#call.context)) return proceed();
     const decision = admission.decide(request, this.#call.context);
     if (!(decision instanceof Promise)) return this.#follow(decision, proceed);
     this.#isDeciding = true;
@@ -101,9 +103,12 @@ export class GuardedStream implements StreamCall, StreamListener {
   }
 
   #follow({ context, refusal }: Decision, proceed: () => void): void {
-    if (refusal !== null && !this.#guard.refusesInStream) throw refusal;
+    const { admission, refusesInStream } = this.#guard;
+    // Without authentication, the handler would find no reason to refuse the request.
+    if (refusal !== null && (!refusesInStream || admission.isClosedTo(context))) throw refusal;
     this.context = context;
     proceed();
+    if (!this.#isOver) this.#stopFollowing ??= admission.onClosed(context, (error) => this.fail(error));
   }
 
   #workOffBacklog(): void {

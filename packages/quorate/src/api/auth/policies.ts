@@ -62,7 +62,10 @@ export interface Guarded {
   readonly refusesInStream?: true;
 }
 
-/** A `forwarded` route only calls a gRPC method, whose policy then applies. */
+/**
+ * A `public` endpoint is served even on a closed port (closed-port.ts). A `forwarded` route only calls a gRPC method, whose policy
+ * then applies.
+ */
 export type Policy = Guarded | "public" | "forwarded";
 
 const anyone: Rule = (access) => access.anyone();
@@ -73,6 +76,9 @@ const root: Rule = (access) => access.root();
 const store = (rule: Rule): Guarded => ({ rule, timing: "store" });
 const local = (rule: Rule): Guarded => ({ rule, timing: "local" });
 const cluster = (rule: Rule): Guarded => ({ rule, timing: "cluster" });
+
+/** Needs no login, and ignores an invalid token. */
+const BEFORE_LOGIN = store(() => null);
 
 /** A rule for a KV request. As in etcd, an invalid request is reported as such, even if it is also not allowed. */
 function kv<Request>(
@@ -167,7 +173,7 @@ const METHODS: readonly (readonly [DescMethod, Policy])[] = [
   [maintenance.moveLeader, local(root)],
   [maintenance.downgrade, local(root)],
 
-  [auth.authenticate, "public"],
+  [auth.authenticate, BEFORE_LOGIN],
   [auth.authStatus, store(anyone)],
   [auth.userGet, store(on(auth.userGet, (access, { name }) => access.seeUser(name)))],
   [auth.roleGet, store(on(auth.roleGet, (access, { role }) => access.seeRole(role)))],
@@ -183,13 +189,14 @@ const METHODS: readonly (readonly [DescMethod, Policy])[] = [
 
 /** The first pattern that matches "METHOD path" applies. */
 const ROUTES: readonly (readonly [RegExp, Policy])[] = [
-  [/^GET \/(version|metrics|health|(livez|readyz)(\/\w+)?)$/, "public"],
+  [/^GET \/(metrics|health|(livez|readyz)(\/\w+)?)$/, "public"],
+  [/^GET \/version$/, BEFORE_LOGIN],
   [/^GET \/quorate\/v1\/members$/, local(user)],
   [/^POST \/quorate\/v1\/members\/change$/, cluster(root)],
 
   // The console's static files.
-  [/^GET \/console(\/(index\.html|licenses\.txt|assets\/[\w.-]+)?)?$/, "public"],
-  [/^POST \/console\/api\/login$/, "public"],
+  [/^GET \/console(\/(index\.html|licenses\.txt|assets\/[\w.-]+)?)?$/, BEFORE_LOGIN],
+  [/^POST \/console\/api\/login$/, BEFORE_LOGIN],
   [/^POST \/console\/api\/viewer$/, local(user)],
   // These read keys through the KV service, and omit whatever the caller may not read.
   [/^POST \/console\/api\/(keys|history|holders|jobs|job|job-problems)$/, local(keyUser)],

@@ -3,6 +3,7 @@ import type { WatchCreateRequest } from "../../protocol/index.js";
 import { ANONYMOUS, admittedIdentity, type Identity } from "../../store/index.js";
 import type { CallContext } from "../../transport/context.js";
 import type { Authority } from "../auth/authority.js";
+import { isExposed, PORT_CLOSED } from "../auth/closed-port.js";
 import { watchVerdict } from "../auth/policies.js";
 
 export class WatchPermit {
@@ -25,7 +26,9 @@ export class WatchPermit {
   /** The cancel reason in etcd's words, or null if the watcher may receive events. */
   denial(): string | null {
     const { state } = this.#authority;
-    if (!state.enabled || state.generation === this.#allowedIn) return null;
+    if (!state.enabled)
+      return isExposed(this.#context) ? `rpc error: code = PermissionDenied desc = ${PORT_CLOSED.message}` : null;
+    if (state.generation === this.#allowedIn) return null;
     const identified = this.#identity ?? this.#authority.identify(this.#context);
     // A token that is older than the first user cannot be valid.
     const identity = identified instanceof Promise ? ANONYMOUS : identified;

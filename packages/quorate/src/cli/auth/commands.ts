@@ -28,6 +28,8 @@ const AUTH_HELP = `
 Create the root user, and then enable authentication:
   quorate user add root
   quorate auth enable
+
+A client port beyond loopback is closed until then, so add --data DIRECTORY on a member's machine.
 `;
 
 const ROLE_HELP = `
@@ -136,6 +138,9 @@ function addAuthCommands(parent: Command, ask: Ask): void {
       .description(description)
       .action((args: SharedArgs) => ask({ kind }, args));
   sub("enable", "Enable authentication. The user root must exist, and is granted the root role if necessary.");
-  sub("disable", "Disable authentication. Users and roles are kept.");
+  sub(
+    "disable",
+    "Disable authentication. Users and roles are kept. Client ports beyond loopback close, unless they require certificates or are insecure.",
+  );
   sub("status", "Show whether authentication is enabled.");
 }

@@ -34,7 +34,7 @@ export const DEFAULT_ENDPOINT = "127.0.0.1:2379";
 const ENDPOINTS =
   "the client addresses of the nodes: host:port,host:port,…; use https://host:port for TLS; or set QUORATE_ENDPOINTS";
 
-const DATA_HELP = "attach to the application that is running in this data directory; or set QUORATE_DATA";
+const DATA_HELP = "attach to the application or server that is running in this data directory; or set QUORATE_DATA";
 
 /** The options that only apply to a client port. The local socket needs no login, because only its owner can open it. */
 const PORT_OPTIONS = ["endpoints", "cacert", "cert", "key", "user", "passwordFile"];

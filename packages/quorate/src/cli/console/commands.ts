@@ -14,18 +14,20 @@ export interface ConsoleSettings {
 
 const HELP = `
 Prints a link on 127.0.0.1, and serves it until you press Ctrl-C. The link contains a secret, which keeps out the other users of
-this machine. A server has its own console: see quorate serve --console.
+this machine. For a console on the client port, see quorate serve --console.
 `;
 
 export function addConsole(program: Command, take: (settings: ConsoleSettings) => Promise<void>): void {
   addDataOption(program.command("console"))
-    .description("Serve the web console of a running embedded store.")
+    .description("Serve the web console of a running embedded store or server.")
     .option("--port <port>", "the port to listen on; 0 selects a free port", "0")
     .option("--actions", "allow changes, such as editing keys")
     .addHelpText("after", notes(HELP))
     .action(({ data, port, actions }: { readonly data?: string; readonly port: string; readonly actions?: true }) => {
       if (data === undefined)
-        throw usage("required option '--data <directory>' not specified, and QUORATE_DATA names no embedded store's directory");
+        throw usage(
+          "required option '--data <directory>' not specified, and QUORATE_DATA names no directory of a store or server",
+        );
       return take({ directory: checkDirectory(data), port: parseWhole("--port", port, 0, 65_535), actions: actions === true });
     });
 }

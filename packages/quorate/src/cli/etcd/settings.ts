@@ -62,6 +62,7 @@ export function etcdSettings(given: GivenFlags): EtcdSettings {
       maxTxnOps: given.clamped("max-txn-ops", 1, HIGHEST_MAX_TXN_OPS),
       strictReconfiguration: given.isOn("strict-reconfig-check", true),
       healthNeedsLeader: false,
+      insecureClients: true,
     },
   };
 }

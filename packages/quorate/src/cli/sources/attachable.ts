@@ -2,12 +2,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { CONTROL_SOCKET, isDirectoryLocked } from "@quorate/raft/internal";
-import { belongsToEmbeddedStore } from "../../embedded/attach.js";
+import { belongsToStore } from "../../embedded/attach.js";
 import { dialLocally } from "../../embedded/local-socket.js";
 
 /** Like a stopped store, a stopped node counts, so that a command fails instead of reaching a server at the default endpoint. */
 export async function isAttachable(directory: string): Promise<boolean> {
-  if (await belongsToEmbeddedStore(directory)) return true;
+  if (await belongsToStore(directory)) return true;
   const hasSocket = await dialLocally(directory, "node").then(
     (socket) => socket.destroy().destroyed,
     // The command then says which user may connect.

@@ -13,7 +13,7 @@ import { pageRoutes } from "../http/pages.js";
 import type { ServerOptions } from "../options/table.js";
 import * as actions from "./actions.js";
 import { NOT_STARTED, observeCluster } from "./cluster.js";
-import { allowsActions, checkActionsEnabled, checkHost, checkSameOrigin } from "./guard.js";
+import { allowsActions, checkActionsEnabled, checkSameOrigin } from "./guard.js";
 import { evictHolder, listHolders } from "./holders.js";
 import { describeJob, findJobProblems, listJobs, runJob, setPaused } from "./jobs.js";
 import { readHistory, readPage } from "./keys.js";
@@ -36,8 +36,8 @@ export interface WebConsole {
   readonly routes: readonly HttpEndpoint[];
   /** Records how long the sync of a file in the data directory took. */
   synced(path: string, seconds: number): void;
-  /** Called when the node has started, with the URLs that it advertises. */
-  start(clientUrls: readonly string[]): void;
+  /** Called when the node has started. */
+  start(): void;
   stop(): void;
 }
 
@@ -57,9 +57,7 @@ const memberId = z
 const recent = z.object({ seconds: z.int().min(0).max(HISTORY_SECONDS) });
 
 export function openConsole(options: ServerOptions, host: ConsoleHost): WebConsole {
-  const { actions: enabled = false, hosts = [] } = typeof options.console === "object" ? options.console : {};
-  const { advertiseClient, advertiseClientUrls = [advertiseClient], listenClient = "localhost" } = options;
-  const allowedHosts = [...hosts, ...hostsOf([...advertiseClientUrls, `http://${listenClient}`])];
+  const { actions: enabled = false } = typeof options.console === "object" ? options.console : {};
   const recorder = new Recorder(host);
   const client = new ReportClient(options);
   const peers = new Peers(client);
@@ -138,17 +136,9 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
     guarded(apiRoute("backup", z.object({}), (_request, context) => actions.downloadBackup(methods, context))),
   ];
   return {
-    routes: routes.map((route) =>
-      withCheck(route, (context) => {
-        checkHost(context, allowedHosts);
-        if (route.method === "POST") checkSameOrigin(context);
-      }),
-    ),
+    routes: routes.map((route) => (route.method === "POST" ? withCheck(route, checkSameOrigin) : route)),
     synced: (path, seconds) => recorder.synced(path, seconds),
-    start(clientUrls) {
-      allowedHosts.push(...hostsOf(clientUrls));
-      recorder.start();
-    },
+    start: () => recorder.start(),
     stop() {
       recorder.stop();
       client.close();
@@ -223,8 +213,4 @@ async function parse<Request>(request: HttpRequest, schema: z.ZodType<Request>, 
   const parsed = schema.safeParse(value);
   if (!parsed.success) throw invalid(`invalid request: ${z.prettifyError(parsed.error).replaceAll(/\s*\n\s*/g, " ")}`);
   return parsed.data;
-}
-
-function hostsOf(urls: readonly (string | undefined)[]): string[] {
-  return urls.flatMap((url) => (url !== undefined && URL.canParse(url) ? [new URL(url).hostname] : []));
 }

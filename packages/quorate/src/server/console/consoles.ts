@@ -18,8 +18,7 @@ export class Consoles {
   readonly #traffic = new Map<string, PeerTraffic>();
   readonly #startedAt = performance.now();
   #console: WebConsole | null = null;
-  /** Null unless the node is running. */
-  #clientUrls: readonly string[] | null = null;
+  #isRunning = false;
 
   static async open(options: ServerOptions, pipeline: Pipeline, host: Host): Promise<Consoles> {
     const consoles = new Consoles(options, pipeline, host);
@@ -44,20 +43,20 @@ export class Consoles {
     return meterPorts(ports, { peers: this.#traffic, synced: (path, seconds) => this.#console?.synced(path, seconds) });
   }
 
-  start(clientUrls: readonly string[]): void {
-    this.#clientUrls = clientUrls;
-    this.#console?.start(clientUrls);
+  start(): void {
+    this.#isRunning = true;
+    this.#console?.start();
   }
 
   stop(): void {
-    this.#clientUrls = null;
+    this.#isRunning = false;
     this.#console?.stop();
   }
 
   async #load(): Promise<WebConsole> {
     const { openConsole } = await import("./console.js");
     this.#console = openConsole(this.#options, { ...this.#host, traffic: this.#traffic, startedAt: this.#startedAt });
-    if (this.#clientUrls !== null) this.#console.start(this.#clientUrls);
+    if (this.#isRunning) this.#console.start();
     return this.#console;
   }
 }

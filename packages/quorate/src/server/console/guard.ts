@@ -1,16 +1,7 @@
 /** Keeps other web sites from using the console through the operator's browser. */
 import { type CallContext, metadataValue } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import { isAllowedHost, quotedHeader } from "../http/host-check.js";
 import { ACTIONS_HEADER } from "../http/local-protocol.js";
-
-export function checkHost({ metadata }: CallContext, allowed: readonly string[]): void {
-  const header = metadataValue(metadata, "host") ?? "";
-  if (isAllowedHost(header, allowed)) return;
-  throw denied(
-    `the console is not served under the host name ${quotedHeader(header)}: use an IP address, or allow the name with --console-hosts (console.hosts in a program)`,
-  );
-}
 
 /**
  * Prevents cross-site requests. A browser sends an Origin with every POST. Independently of that, it sends JSON to another origin

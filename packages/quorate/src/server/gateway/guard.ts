@@ -3,13 +3,12 @@
  *
  * A page can send a POST to any address without a CORS preflight, and the content type proves nothing, because curl sends that of
  * a form. But browsers add an Origin header to every POST, and a page cannot remove it. The gateway therefore rejects all origins
- * that are not listed. That includes the server's own, which is what a page has after DNS rebinding, so programs can use any host
- * name. A WebSocket handshake is a GET, which no gateway route accepts.
+ * that are not listed. That includes the server's own, which is what a page has after DNS rebinding. A WebSocket handshake is a
+ * GET, which no gateway route accepts.
  */
-import type { RequestListener } from "node:http";
 import { type Metadata, metadataValue } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import { isAllowedHost, quotedHeader } from "../http/host-check.js";
+import { quotedHeader } from "../http/host-check.js";
 import type { GatewayOptions } from "./options.js";
 
 /** The CORS headers of a response, or the reason to reject the request. */
@@ -34,22 +33,4 @@ export function originCheck({ allowedOrigins = [] }: GatewayOptions): OriginChec
 function canonicalOrigin(origin: string): string {
   const { protocol, host } = new URL(origin);
   return `${protocol}//${host}`;
-}
-
-/**
- * Implements `allowedHosts` for all HTTP routes. A page that has rebound its name sends no Origin with a GET, so only the Host
- * header can keep it from reading the metrics and the member list. With TLS, the certificate already prevents that.
- */
-export function withHostCheck(serve: RequestListener, options: boolean | GatewayOptions | undefined): RequestListener {
-  const names = typeof options === "object" ? (options.allowedHosts ?? []) : [];
-  if (names.length === 0 || names.includes("*")) return serve;
-  return (request, response) => {
-    const header = request.headers.host ?? "";
-    if ("encrypted" in request.socket || isAllowedHost(header, names)) return serve(request, response);
-    request.resume();
-    response.writeHead(421, { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" });
-    response.end(
-      `this server does not accept the host name ${quotedHeader(header)}: allow it with --gateway-hosts (--host-whitelist with quorate etcd, gateway.allowedHosts in a program)\n`,
-    );
-  };
 }

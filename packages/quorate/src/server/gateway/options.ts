@@ -8,8 +8,9 @@ export interface GatewayOptions {
    */
   readonly allowedOrigins?: readonly string[];
   /**
-   * If set, an HTTP request without TLS must address the server by one of these host names, an IP address or localhost. This
-   * applies to all HTTP routes of the client port. Default, and with "*": any name.
+   * Further host names that requests without TLS may use, on all HTTP routes of the client port. IP addresses, localhost and the
+   * hosts of the listen address and the advertised client URLs are always allowed. By default, other names are rejected only if the
+   * port listens on loopback. With this option, they are rejected on every address. "*" allows any name, except for the console.
    */
   readonly allowedHosts?: readonly string[];
 }

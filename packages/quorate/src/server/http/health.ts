@@ -40,7 +40,22 @@ const nonLearner: Check = async (backendNow) => {
   if (learners.includes(id)) throw new Error("not supported for learner");
 };
 
-function checksOf(discovery: DiscoveryHealth | null): ReadonlyMap<string, ReadonlyMap<string, Check>> {
+/** Returns why the client port serves only health checks and metrics, or null. */
+export type ClosedReason = () => string | null;
+
+function clientAccess(closedReason: ClosedReason): Check {
+  return async (backendNow) => {
+    // A member that is behind may not know yet that authentication is enabled.
+    if (closedReason() !== null) await linearizableRead(backendNow);
+    const reason = closedReason();
+    if (reason !== null) throw new Error(reason);
+  };
+}
+
+function checksOf(
+  discovery: DiscoveryHealth | null,
+  closedReason: ClosedReason | null,
+): ReadonlyMap<string, ReadonlyMap<string, Check>> {
   const live: Check = (backendNow) => (discovery?.isSearching() === true ? Promise.resolve() : serializableRead(backendNow));
   const admitted: Check = async () => {
     const notReadyReason = discovery?.notReadyReason() ?? null;
@@ -53,6 +68,7 @@ function checksOf(discovery: DiscoveryHealth | null): ReadonlyMap<string, Readon
     // With discovery, a standby is a learner, and is ready if the cluster does not need its vote.
     discovery === null ? ["non_learner", nonLearner] : ["membership", admitted],
   ]);
+  if (closedReason !== null) ready.set("client_access", clientAccess(closedReason));
   return new Map([
     ["livez", new Map([["serializable_read", live]])],
     ["readyz", ready],
@@ -70,9 +86,10 @@ export function healthPages(
   backendNow: () => Backend,
   tally: HealthTally | null,
   discovery: DiscoveryHealth | null = null,
+  closedReason: ClosedReason | null = null,
 ): [string, HttpHandler][] {
   const pages: [string, HttpHandler][] = [["/health", ({ query }) => health(backendNow, tally, query)]];
-  for (const [type, checks] of checksOf(discovery)) {
+  for (const [type, checks] of checksOf(discovery, closedReason)) {
     pages.push([
       `/${type}`,
       ({ query }) => {

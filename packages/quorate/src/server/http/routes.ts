@@ -5,7 +5,7 @@
 import { API_VERSION, type Backend, type HttpEndpoint } from "../../api/index.js";
 import { type HttpHandler, jsonResponse } from "../../transport/http/route.js";
 import type { ServerMetrics } from "../metrics/server-metrics.js";
-import { type DiscoveryHealth, healthPages } from "./health.js";
+import { type ClosedReason, type DiscoveryHealth, healthPages } from "./health.js";
 import { CHANGE_PATH, MEMBERS_PATH } from "./members/paths.js";
 
 const VERSIONS = jsonResponse(200, { etcdserver: API_VERSION, etcdcluster: API_VERSION, storage: API_VERSION });
@@ -14,12 +14,13 @@ export function httpRoutes(
   backendNow: () => Backend,
   metrics: ServerMetrics | null,
   discovery: DiscoveryHealth | null = null,
+  closedReason: ClosedReason | null = null,
 ): HttpEndpoint[] {
   // Loaded on first use, because its validation library would slow down every start.
   const members = () => import("./members/endpoint.js");
   return [
     monitoringRoute("/version", () => VERSIONS),
-    ...healthPages(backendNow, metrics, discovery).map(([path, handle]) => monitoringRoute(path, handle)),
+    ...healthPages(backendNow, metrics, discovery, closedReason).map(([path, handle]) => monitoringRoute(path, handle)),
     ...(metrics === null ? [] : [monitoringRoute("/metrics", metrics.page)]),
     membersRoute("GET", MEMBERS_PATH, async () => (await members()).listMembers(backendNow())),
     membersRoute("POST", CHANGE_PATH, async (request, context) =>

@@ -300,6 +300,14 @@ export const SERVER_OPTIONS = {
     help: "replace a voter that is unresponsive for this long",
   }),
 
+  /**
+   * Serves anonymous clients on an address beyond loopback. Anyone who can reach the client port can then read or change all data.
+   * By default, such a port serves only health checks and metrics, unless authentication is enabled or `clientTls` requires client
+   * certificates. Default false.
+   */
+  insecureClients: option(boolean, {
+    help: "serve clients beyond loopback without authentication or client certificates; anyone who reaches the client port has full access",
+  }),
   /** Enables TLS for client connections. Disabled by default. */
   clientTls: option(
     object<ClientTlsOptions>('{ certFile: "a.crt", keyFile: "a.key" }', {
@@ -384,8 +392,8 @@ export const SERVER_OPTIONS = {
         }),
         allowedHosts: option(list("names", HOST_FORMAT, isHostPattern), {
           flag: "gateway-hosts",
-          default: "any name",
-          help: "accept HTTP requests without TLS only for these host names, IP addresses and localhost, as name,name,…",
+          default: "on loopback, only IP addresses, localhost and the advertised host; otherwise any name",
+          help: "further host names that HTTP requests without TLS may use, as name,name,…; if set, names are checked on every address",
         }),
       }),
     ),

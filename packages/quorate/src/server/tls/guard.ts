@@ -74,6 +74,7 @@ function withoutTls(log: Log): Guard {
         );
       return this;
     },
+    requiresCertificate: false,
     accept: (socket, serve) => serve(socket, null),
     refuses(socket, first) {
       if (first[0] !== TLS_FIRST_BYTE) return false;
@@ -106,6 +107,7 @@ function withTls({ credentials, tls, routes, log, warn, refusedForMs }: Parts): 
     );
   const plain = refusalOf(routes, new GrpcError(GrpcCode.FAILED_PRECONDITION, NEEDS_TLS), 400);
   const guardFor = (acceptsPlaintext: boolean): PortGuard => ({
+    requiresCertificate: tls.trustedCaFile !== undefined && tls.optional !== true && !acceptsPlaintext,
     accept(socket, serve, preferred) {
       acceptors[preferred].accept(socket, {
         secured(inner, rejectionReason) {

@@ -6,8 +6,9 @@
 import type { Server as HttpServer, RequestListener } from "node:http";
 import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { isLoopbackByName, listenOptions } from "@quorate/raft/internal";
-import { recordCertificate } from "../caller.js";
+import { isLoopback, isLoopbackByName, listenOptions } from "@quorate/raft/internal";
+import { recordCertificate, recordVia } from "../caller.js";
+import type { Via } from "../context.js";
 import { isGrpc } from "../grpc/request.js";
 import type { GrpcServer } from "../grpc/server.js";
 import type { Fallback } from "../grpc/session.js";
@@ -28,6 +29,8 @@ export type Protocol = "h2" | "http/1.1";
 
 /** Sees each new connection before the port does. */
 export interface PortGuard {
+  /** Whether it serves only callers with a verified client certificate. */
+  readonly requiresCertificate: boolean;
   /**
    * Calls `serve` with the socket to serve, which may be a TLS socket. If the caller is rejected, `refusal` has the servers that
    * respond to it. `preferred` is the protocol to select for a TLS client that offers both.
@@ -56,6 +59,8 @@ export interface ClientPortOptions {
   readonly requestTimeoutMs?: number;
   /** Default: all connections are served. */
   readonly guard?: PortGuard;
+  /** If true, no address counts as exposed (see `Via`). Default false. */
+  readonly isPublic?: boolean;
   readonly warn?: (message: string) => void;
 }
 
@@ -65,6 +70,7 @@ export interface AddressOptions {
   readonly http?: RequestListener;
   /** If false, gRPC connections are closed. Default true. */
   readonly servesGrpc?: boolean;
+  readonly isPublic?: boolean;
 }
 
 /** What serves the connections to an address. */
@@ -72,9 +78,16 @@ interface Entrance {
   readonly guard: PortGuard;
   readonly http: HttpServer;
   readonly servesGrpc: boolean;
+  /** Anonymous callers are either kept out by the guard, or wanted. */
+  readonly mayFaceNetwork: boolean;
 }
 
-const NO_GUARD: PortGuard = { accept: (socket, serve) => serve(socket, null), refuses: () => false };
+/** An entrance that has been bound to an address. */
+interface BoundEntrance extends Entrance {
+  readonly address: Omit<Via, "isEncrypted">;
+}
+
+const NO_GUARD: PortGuard = { requiresCertificate: false, accept: (socket, serve) => serve(socket, null), refuses: () => false };
 
 const PREFACE_START = "PRI";
 
@@ -98,6 +111,7 @@ export class ClientPort {
   readonly #firstBytesTimeoutMs: number;
   readonly #ready: Promise<void>;
   #isReady = false;
+  #isExposed = false;
 
   constructor(options: ClientPortOptions) {
     this.#grpc = options.grpc;
@@ -110,7 +124,13 @@ export class ClientPort {
     });
   }
 
-  #entranceOf({ guard = this.#options.guard, http: serve = this.#options.http, servesGrpc = true }: AddressOptions): Entrance {
+  /** Whether any of the port's addresses is exposed (see `Via`). */
+  get isExposed(): boolean {
+    return this.#isExposed;
+  }
+
+  #entranceOf(options: AddressOptions): Entrance {
+    const { guard = NO_GUARD, http: serve, servesGrpc = true, isPublic = false } = { ...this.#options, ...options };
     const http = createHttpServer({ maxHeaderSize: 16 * 1024 }, (request, response) => {
       if (this.#probes.has(request.socket)) response.setHeader("connection", "close");
       // This client was given HTTP/1.1 while gRPC was not available. It must reconnect to get HTTP/2.
@@ -121,7 +141,7 @@ export class ClientPort {
     limitRequestTime(http, this.#options.requestTimeoutMs ?? 30_000);
     http.on("clientError", (_error, socket) => socket.destroy());
     this.#httpServers.push(http);
-    return { guard: guard ?? NO_GUARD, http, servesGrpc };
+    return { guard, http, servesGrpc, mayFaceNetwork: isPublic || guard.requiresCertificate };
   }
 
   /**
@@ -164,9 +184,7 @@ export class ClientPort {
   }
 
   #listenAt(options: ListenOptions, entrance: Entrance): Promise<number> {
-    const server = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 }, (socket) =>
-      this.#accept(socket, entrance),
-    );
+    const server = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 });
     return new Promise((resolve, reject) => {
       server.once("error", reject);
       server.listen({ ...options, backlog: LISTEN_BACKLOG }, () => {
@@ -174,12 +192,16 @@ export class ClientPort {
         server.on("error", () => undefined);
         this.#servers.push(server);
         const address = server.address();
-        if (address === null) reject(new Error("the client port has no address"));
-        else if (typeof address === "string") resolve(0);
-        else {
-          this.#warnOfLoopback(options.host ?? "::", address.address);
-          resolve(address.port);
-        }
+        if (address === null) return reject(new Error("the client port has no address"));
+        // The bound IP address is judged, and not the configured name, which can resolve to anything.
+        const isTcp = typeof address !== "string";
+        const isOnLoopback = isTcp && isLoopback(address.address);
+        const isExposed = isTcp && !isOnLoopback && !entrance.mayFaceNetwork;
+        const bound = { ...entrance, address: { isLoopback: isOnLoopback, isExposed } };
+        this.#isExposed ||= isExposed;
+        server.on("connection", (socket) => this.#accept(socket, bound));
+        if (isTcp) this.#warnOfLoopback(options.host ?? "::", address.address);
+        resolve(isTcp ? address.port : 0);
       });
     });
   }
@@ -207,7 +229,7 @@ export class ClientPort {
     await closed;
   }
 
-  #accept(socket: Socket, entrance: Entrance): void {
+  #accept(socket: Socket, entrance: BoundEntrance): void {
     const isAdmitted = this.#connections.admit(socket);
     // Until a protocol takes over, an error only means that the connection is gone. Later each protocol has its own listener.
     socket.on("error", () => socket.destroy());
@@ -217,9 +239,16 @@ export class ClientPort {
     entrance.guard.accept(socket, (inner, refusal) => this.#recognize(socket, inner, entrance, refusal, isAdmitted), preferred);
   }
 
-  #recognize(connection: Socket, socket: Socket, entrance: Entrance, refusal: ProtocolServers | null, isAdmitted: boolean): void {
+  #recognize(
+    connection: Socket,
+    socket: Socket,
+    entrance: BoundEntrance,
+    refusal: ProtocolServers | null,
+    isAdmitted: boolean,
+  ): void {
     const { grpc, http } = refusal ?? { grpc: this.#grpc, http: entrance.http };
     recordCertificate(socket);
+    recordVia(socket, entrance.address);
     let first: Buffer = Buffer.alloc(0);
     const peek = () => {
       const more = socket.read() as Buffer | null;

@@ -40,6 +40,7 @@ describe("the command line", () => {
       peerAutoTls: false,
       insecure: true,
       healthNeedsLeader: false,
+      insecureClients: true,
       advertiseClientUrls: ["http://localhost:2379"],
       strictReconfiguration: true,
     });

@@ -38,7 +38,7 @@ test("a read-only console refuses every call that is not a known query", async (
 test("every route rejects a foreign Host, even with a matching Origin", async () => {
   const { port, server, store } = await openWithStore(true, { console: { actions: true } });
   const rebound = { host: `rebound.example:${port}`, origin: `http://rebound.example:${port}` };
-  const refusal = { status: 403, text: expect.stringContaining("--console-hosts") };
+  const refusal = { status: 421, text: expect.stringContaining("--console-hosts") };
   for (const path of consolePaths(server, "GET")) expect(await send(port, path, undefined, rebound)).toMatchObject(refusal);
   for (const path of consolePaths(server, "POST"))
     expect(await send(port, path, JSON.stringify(PUT), rebound)).toMatchObject(refusal);
@@ -51,7 +51,7 @@ test("only IP addresses, localhost, the advertised host and listed names are acc
   for (const host of ["127.0.0.1:9", "[::1]:9", "192.0.2.1", "LOCALHOST:9", "ops.example", "ops.example.:9", "a.example:1"])
     expect(await statusFor(host)).toEqual([host, 200]);
   for (const host of ["127.0.0.1.example", "localhost.example", "x.ops.example", "x@127.0.0.1", "127.0.0.1:9@x", "[x]", "."])
-    expect(await statusFor(host)).toEqual([host, 403]);
+    expect(await statusFor(host)).toEqual([host, 421]);
 });
 
 test("every call rejects cross-site requests", async () => {

@@ -56,21 +56,21 @@ describe("by default", () => {
     expect((await post(single.port, "/v3/kv/put", PUT, headers)).status).toBe(200);
     expect(seen.at(-1)).toEqual({
       path: "/etcdserverpb.KV/Put",
-      caller: { transport: "http", address: "127.0.0.1", certificateName: null },
+      caller: {
+        transport: "http",
+        address: "127.0.0.1",
+        certificateName: null,
+        via: { isLoopback: true, isExposed: false, isEncrypted: false },
+      },
       metadata: { authorization: "Bearer t", hasleader: "true" },
       timeoutMs: 9000,
     });
     expect(await post(single.port, "/v3/kv/put", PUT, { "grpc-timeout": "9s" })).toMatchObject({ status: 400 });
   });
 
-  test("programs may use any host name and content type, and may offer HTTP/2", async () => {
+  test("programs may use any content type, and may offer HTTP/2", async () => {
     const upgrade = { connection: "Upgrade, HTTP2-Settings", upgrade: "h2c", "http2-settings": "" };
-    for (const headers of [
-      { host: "etcd.internal:2379" },
-      { "content-type": "text/plain" },
-      { "sec-fetch-mode": "cors" },
-      upgrade,
-    ])
+    for (const headers of [{ "content-type": "text/plain" }, { "sec-fetch-mode": "cors" }, upgrade])
       expect((await post(single.port, "/v3/kv/put", PUT, headers)).status).toBe(200);
   });
 
@@ -78,7 +78,8 @@ describe("by default", () => {
     ["a form of another site", "POST", { origin: PAGE }, 403],
     ["a sandboxed page", "POST", { origin: "null" }, 403],
     ["another port of localhost", "POST", { origin: "http://127.0.0.1:8080" }, 403],
-    ["a page that uses DNS rebinding", "POST", { origin: "http://page.test:2379", host: "page.test:2379" }, 403],
+    ["a page that uses DNS rebinding", "POST", { origin: "http://page.test:2379", host: "page.test:2379" }, 421],
+    ["a page of the server's own origin", "POST", { origin: "http://localhost:2379", host: "localhost:2379" }, 403],
     ["a browser that hides the origin", "POST", { "sec-fetch-site": "cross-site" }, 403],
     ["a preflight", "OPTIONS", { origin: PAGE, "access-control-request-method": "POST" }, 200],
     ["a link", "GET", { "x-http-method-override": "POST" }, 405],

@@ -8,8 +8,16 @@ export const CONSOLE: readonly Mutant[] = [
     {
       id: "WC01",
       title: "any host name that starts with localhost is accepted",
-      find: 'host === "localhost"',
+      find: "isLocalhost(host)",
       replace: 'host.startsWith("localhost")',
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/server/http/host-check.ts", "server/host-check", [
+    {
+      id: "WC05",
+      title: "host names are not checked on loopback by default",
+      find: "via.isLoopback ? onLoopback : elsewhere",
+      replace: "elsewhere",
     },
   ]),
   ...bugsIn("packages/quorate/src/server/console/guard.ts", GUARDS, [

@@ -50,6 +50,26 @@ export const SERVER_AUTH: readonly Mutant[] = [
       find: "await this.#catchUp(timeoutOf(context));",
       replace: "",
     },
+    {
+      id: "AU11",
+      title: "an exposed port is open in a cluster that has never had a user",
+      find: '!== "cluster") && !isExposed(context)',
+      replace: '!== "cluster")',
+    },
+    {
+      id: "AU12",
+      title: "an exposed port stays open when authentication is disabled again",
+      find: "isExposed(context) ? PORT_CLOSED : null",
+      replace: "isExposed(context) && !authority.state.isAvailable ? PORT_CLOSED : null",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/api/auth/guarded-stream.ts", STALE_MEMBER, [
+    {
+      id: "AU13",
+      title: "a closed port passes the requests of a watch stream on",
+      find: "!refusesInStream || admission.isClosedTo(context)",
+      replace: "!refusesInStream",
+    },
   ]),
   ...bugsIn("packages/quorate/src/api/store-access.ts", STALE_MEMBER, [
     {
