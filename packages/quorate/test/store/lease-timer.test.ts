@@ -263,3 +263,25 @@ it("expires a backlog as fast as the log commits, with a bounded number of propo
   }
   expect([store.machine.leases.size, maxInFlight]).toEqual([0, 4000]);
 });
+
+it("waits for the next regular check when an overloaded node refuses a backlog at once", async () => {
+  const store = new TestStore();
+  let nowMs = 0;
+  let refusals = 0;
+  const timer = new LeaseTimer({
+    nowMs: () => nowMs,
+    status: () => LEADS,
+    read: (select, done) => done(select(store.machine.leases)),
+    propose: (command, _term, settled) => {
+      if (command[0] !== CommandKind.leaseExpire) return settled();
+      // Refusals take time, in which the earlier ones become due again.
+      nowMs += 0.05;
+      refusals += 1;
+      if (refusals < 100_000) queueMicrotask(settled);
+    },
+  });
+  for (let id = 1n; id <= 20_000n; id += 1n) store.grant(id, 2);
+  for (; refusals === 0; nowMs += LEASE_POLL_MS) timer.poll();
+  await new Promise(setImmediate);
+  expect(refusals).toBe(4000);
+});

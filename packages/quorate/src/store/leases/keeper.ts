@@ -115,11 +115,13 @@ export class LeaseKeeper {
     return gap <= MAX_GAP_MS ? this.due(table, leader) : [];
   }
 
-  /** Call it when the expiry of a lease has an outcome. If the expiry was refused, the lease is reported again promptly. */
-  recheck(id: bigint): void {
+  /** Call it when an expiry has an outcome. If it was refused, the lease is reported again promptly, and this returns true. */
+  recheck(id: bigint): boolean {
     const lease = this.reported.get(id)?.lease;
     this.reported.delete(id);
-    if (lease !== undefined && this.table?.get(id) === lease) this.schedule(lease, 0);
+    if (lease === undefined || this.table?.get(id) !== lease) return false;
+    this.schedule(lease, 0);
+    return true;
   }
 
   /** The ages that the leader should propose as a checkpoint. Empty if none is due. Call it right after `check`. */

@@ -97,8 +97,9 @@ export class LeaseTimer {
   private expire(expiry: LeaseExpiry, term: number): void {
     this.member.propose(encodeCommand("leaseExpire", encodeLeaseExpiry(expiry)), term, () => {
       this.expiring.delete(keyOf(expiry, term));
-      this.keeper.recheck(expiry.id);
-      if (!this.hasBacklog || this.expiring.size > MAX_EXPIRING / 2) return;
+      // An overloaded node refuses at once, so a refill after a refusal would never return to the event loop.
+      const isRefused = this.keeper.recheck(expiry.id);
+      if (isRefused || !this.hasBacklog || this.expiring.size > MAX_EXPIRING / 2) return;
       // Refills the window as fast as the log commits, instead of waiting for the next regular check.
       this.hasBacklog = false;
       this.poll();

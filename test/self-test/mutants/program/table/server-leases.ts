@@ -81,7 +81,13 @@ export const SERVER_LEASES: readonly Mutant[] = [
       id: "SX90",
       title: "a refused expiry waits two seconds for its retry",
       find: "this.keeper.recheck(expiry.id);",
-      replace: "",
+      replace: "false;",
+    },
+    {
+      id: "SX91",
+      title: "a backlog of refused expiries starves the event loop",
+      find: "isRefused || !this.hasBacklog",
+      replace: "!this.hasBacklog",
     },
     {
       id: "SX13",
