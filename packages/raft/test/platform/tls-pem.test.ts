@@ -55,6 +55,7 @@ test.each<readonly [string, (block: string) => string]>([
     [`${mark} before every line`, (block: string) => block.replaceAll(/^(?=.)/gm, mark)] as const,
   ]),
   ["# before its data", (block) => block.replaceAll(/^(?=\w)/gm, "#")],
+  ["a comment that ends in a Unicode line separator", (block) => `# retired\u2028${block}`],
   ["# before two blocks on one line", (block) => `# ${(block + block).replaceAll("\n", "")}\n`],
   ["escaped newlines", (block) => `${block.replaceAll("\n", "\\n")}\n`],
   ["quotes", (block) => `CA=${JSON.stringify(block)}\n`],

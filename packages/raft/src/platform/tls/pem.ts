@@ -12,7 +12,7 @@ interface Block {
 }
 
 /** A block starts a line, or directly follows another block, as when files without a final newline are concatenated. */
-const BLOCK = /(?:^|(?<=-----END [A-Z0-9 ]+-----))[ \t\uFEFF]*-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----/gms;
+const BLOCK = /(?<=^|[\n\r]|-----END [A-Z0-9 ]+-----)[ \t\uFEFF]*-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----/gs;
 /** Only an encrypted key in OpenSSL's traditional format has headers. */
 const BODY = /^(?:\s*Proc-Type: 4,ENCRYPTED\s+DEK-Info: \S+)?[\sA-Za-z\d+/=]*$/;
 const BOUNDARY = /\p{Pd}{2}(?:BEGIN|END) /u;

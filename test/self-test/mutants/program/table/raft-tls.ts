@@ -9,8 +9,8 @@ export const TLS: readonly Mutant[] = [
     {
       id: "TL01",
       title: "a CA that is commented out is trusted",
-      find: "/(?:^|(?<=",
-      replace: "/(?:|(?<=",
+      find: "/(?<=^|",
+      replace: "/(?<=|",
     },
     {
       id: "TL08",
