@@ -57,7 +57,7 @@ export {
 } from "./runtime/api/given-options.js";
 export { interruptible } from "./runtime/api/interruptible.js";
 export { parseCluster, readMemberOptions } from "./runtime/api/member-options.js";
-export { URGENT_CALLER } from "./runtime/api/node-call-options.js";
+export { optionsOf, URGENT_CALLER } from "./runtime/api/node-call-options.js";
 export type { Founder } from "./runtime/api/node-options.js";
 export {
   asNumber,

@@ -50,3 +50,18 @@ test("blocking the leader's application for 5 s causes no election", async () =>
   expect(await app.waitForLine((line) => line.startsWith("resumed"), "that it has resumed")).toBe("resumed, aborted: true");
   expect(leadership()).toEqual(before);
 });
+
+test("the node of a member in a thread checks its options before it sends a call", async () => {
+  await using store = await openStore({ directory: processes.folder(), thread: true });
+  const { membership, transferLeadership, events } = store.node;
+  const learner = { name: "b", address: "127.0.0.1:1" };
+  for (const wrong of [{ onProgress: 5 }, { signal: "x" }, { expectedIndex: Number.NaN }, { timeoutMs: Number.NaN }])
+    await expect(membership.add(learner, { learner: true, ...(wrong as object) })).rejects.toMatchObject({
+      code: "invalidArgument",
+      option: Object.keys(wrong)[0],
+    });
+  await expect(transferLeadership({ signal: "x" as never })).rejects.toMatchObject({ code: "invalidArgument" });
+  expect(() => events({ excpt: [] } as never)).toThrow("did you mean except?");
+  await membership.wait({ signal: new AbortController() as never });
+  expect(store.node.status().members).toHaveLength(1);
+});

@@ -1,6 +1,6 @@
 /** `node.membership` as calls of the control protocol. */
 import type { ChangeOptions, Membership, MembershipResult } from "@quorate/raft";
-import type { ControlRequest, MembershipMethod } from "@quorate/raft/internal";
+import { type ControlRequest, type MembershipMethod, optionsOf } from "@quorate/raft/internal";
 
 type Call = (
   request: ControlRequest<never>,
@@ -10,7 +10,8 @@ type Call = (
 
 export function remoteMembership(call: Call): Membership {
   const change = async (method: MembershipMethod, args: unknown[], given?: ChangeOptions): Promise<MembershipResult> => {
-    const { signal, onProgress, ...options } = given ?? {};
+    // The member cannot check these options: it never sees the first two, and JSON turns NaN into null.
+    const { signal, onProgress, ...options } = optionsOf(method === "add" ? "membership.add" : "a membership change", given);
     return (await call({ method, args, options }, signal, onProgress)) as MembershipResult;
   };
   return {

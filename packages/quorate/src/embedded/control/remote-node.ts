@@ -1,7 +1,7 @@
 /** `store.node` for a member in another thread or process. */
 import { setTimeout } from "node:timers/promises";
 import type { NodeEvent } from "@quorate/raft";
-import { interruptible } from "@quorate/raft/internal";
+import { interruptible, optionsOf } from "@quorate/raft/internal";
 import { notStartedError, type StoreNode } from "../member.js";
 import { type ControlClient, RECONNECT_MS } from "./client.js";
 import { remoteMembership } from "./remote-membership.js";
@@ -12,10 +12,12 @@ export function remoteNode(control: ControlClient): StoreNode {
       if (control.status === null) throw notStartedError();
       return control.status;
     },
-    events: (options) => subscribe(control, options?.except ?? []),
+    events: (options) => subscribe(control, optionsOf("events", options).except ?? []),
     membership: remoteMembership((...args) => control.call(...args)),
-    transferLeadership: async ({ signal, ...options } = {}) =>
-      (await control.call({ method: "transferLeadership", options }, signal)) as string,
+    async transferLeadership(given) {
+      const { signal, ...options } = optionsOf("transferLeadership", given);
+      return (await control.call({ method: "transferLeadership", options }, signal)) as string;
+    },
     // If the call fails, the member has stopped, and no longer leads either.
     stepDown: () => void control.call({ method: "stepDown" }).catch(() => undefined),
     backup(options) {
