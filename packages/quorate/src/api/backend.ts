@@ -50,7 +50,7 @@ export class Backend {
     this.term = currentTerm;
     this.space = new DataQuota(node, this.memberId, space);
     this.features = new FeatureGate(node, this.memberId);
-    this.leases = new LeaseHost(node, this.features, space.warn);
+    this.leases = new LeaseHost(node, space.warn);
   }
 
   /** The fields of a response header other than the revision. */

@@ -52,14 +52,9 @@ export class FeatureGate {
     clearTimeout(this.#timer);
   }
 
-  /** Whether the cluster already uses this version, or could start to use it now. Changes nothing. */
-  async isAvailable(version: number, timeoutMs: number): Promise<boolean> {
-    return (await this.#membersBelow(version, timeoutMs)).length === 0;
-  }
-
   /**
    * Resolves when commands of this version may be proposed, and raises the cluster's version if necessary. That rules out a
-   * rollback, so call it only when a client uses the feature. `feature` names it in the error, as in "granting a lease".
+   * rollback, so call it only when a client uses the feature. `feature` names it in the error, as in "adding a user or role".
    */
   async require(version: number, feature: string, timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs;
@@ -68,7 +63,7 @@ export class FeatureGate {
       () => this.#membersBelow(version, timeoutMs),
       (missing) => `${feature} requires feature version ${version} on every member; start or upgrade ${missing}`,
     );
-    if (version < FeatureVersion.explicit || version <= this.#clusterVersion) return;
+    if (version <= this.#clusterVersion) return;
     const remainingMs = Math.max(1, Math.ceil(deadline - performance.now()));
     await this.#node.propose(raiseFeatureVersionCommand(version), { caller: Lane.system, timeoutMs: remainingMs });
   }
@@ -108,8 +103,8 @@ export class FeatureGate {
     // After the linearizable read, the status includes every member that was added before the call.
     const { members, boot, id } = this.#node.status();
     const isBelow = (member: MemberStatus): boolean => {
-      // A member that was added but never started may run any build. Leases do not wait for it, as in builds of version 2.
-      if (isUnheard(member)) return version >= FeatureVersion.explicit;
+      // A member that was added but never started may run any build.
+      if (isUnheard(member)) return true;
       const currentBoot = member.name === id ? boot : (this.#boots.get(member.name) ?? null);
       return announcedVersion(announcements.get(BigInt(`0x${member.incarnation}`)), currentBoot) < version;
     };

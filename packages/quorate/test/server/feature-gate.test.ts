@@ -2,7 +2,13 @@
 import type { NodeEvent, RaftNode } from "@quorate/raft";
 import { afterEach, expect, test, vi } from "vitest";
 import { FeatureGate } from "../../src/api/feature-gate.js";
-import { announcementCommand, FeatureVersion, type KvMachine, SUPPORTED_FEATURE_VERSION } from "../../src/store/index.js";
+import {
+  announcementCommand,
+  FeatureVersion,
+  type KvMachine,
+  raiseFeatureVersionCommand,
+  SUPPORTED_FEATURE_VERSION,
+} from "../../src/store/index.js";
 import { TestStore } from "../store/harness.js";
 
 const { leases, explicit } = FeatureVersion;
@@ -44,27 +50,23 @@ test("a member announces its version, and again after the record was evicted", a
   expect(store.machine.announcements.get(0xan)).toEqual(own);
 });
 
-test("leases are enabled only after every started member has announced support since its last boot", async () => {
-  const { store, gate } = await startGate([...STARTED, NEVER_STARTED]);
-  await expect(gate.require(leases, "granting a lease", 1)).rejects.toThrow(
-    "quorate: granting a lease requires feature version 2 on every member; start or upgrade b",
-  );
+test("a version is raised only after every member has announced support since its last boot", async () => {
+  const { store, gate } = await startGate();
   // b may have been restarted with an older build since.
-  announceB(store, 6, leases);
-  expect(await gate.isAvailable(leases, 1)).toBe(false);
-  const waiting = gate.require(leases, "granting a lease", 60_000);
-  announceB(store, 7, leases);
+  announceB(store, 6, explicit);
+  await expect(gate.require(explicit, "this", 1)).rejects.toThrow(
+    "quorate: this requires feature version 3 on every member; start or upgrade b",
+  );
+  const waiting = gate.require(explicit, "this", 60_000);
+  announceB(store, 7, explicit);
   await waiting;
-  expect(await gate.isAvailable(leases, 1)).toBe(true);
-  expect(store.machine.featureVersion).toBe(FeatureVersion.base);
+  expect(store.machine.featureVersion).toBe(explicit);
 });
 
-test("version announcements no longer matter once a lease was granted", async () => {
+test("version announcements no longer matter once the version is raised", async () => {
   const { store, gate } = await startGate();
-  expect(await gate.isAvailable(leases, 1)).toBe(false);
-  store.grant(1n);
-  store.revoke(1n);
-  await gate.require(leases, "granting a lease", 1);
+  store.command(raiseFeatureVersionCommand(explicit));
+  await expect(gate.require(explicit, "this", 1)).resolves.toBeUndefined();
 });
 
 test("an explicit version is raised only when it is required and every member supports it", async () => {
@@ -72,7 +74,6 @@ test("an explicit version is raised only when it is required and every member su
   announceB(store, 7, leases);
   await expect(gate.require(explicit, "this", 1)).rejects.toThrow(/version 3 on every member; start or upgrade b$/);
   announceB(store, 7, explicit);
-  expect(await gate.isAvailable(explicit, 1)).toBe(true);
   expect(store.machine.featureVersion).toBe(FeatureVersion.base);
   await gate.require(explicit, "this", 1);
   expect(store.machine.featureVersion).toBe(explicit);

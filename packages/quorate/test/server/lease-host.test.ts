@@ -3,7 +3,6 @@ import { RaftError, type RaftNode } from "@quorate/raft";
 import { until } from "@quorate/test-support";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Backend } from "../../src/api/backend.js";
-import { FeatureGate } from "../../src/api/feature-gate.js";
 import { LeaseHost } from "../../src/api/leases/lease-host.js";
 import { leaseRoutes } from "../../src/api/leases/routes.js";
 import { type InnerCall, onBehalfOf } from "../../src/api/pipeline/inner-call.js";
@@ -11,7 +10,6 @@ import { grantLease } from "../../src/api/pipeline/store-calls.js";
 import { Lease } from "../../src/protocol/gen/lease_pb.js";
 import { CommandKind, type KvMachine } from "../../src/store/index.js";
 import { IN_PROCESS } from "../../src/transport/context.js";
-import { GrpcCode, GrpcError } from "../../src/transport/grpc/status.js";
 import { TestStore } from "../store/harness.js";
 
 /** A fake node, some of whose methods are replaced by `overrides`. */
@@ -25,8 +23,7 @@ function fakeNode(store: TestStore, overrides: object): RaftNode<KvMachine> {
 }
 
 function hostOf(store: TestStore, overrides: object): LeaseHost {
-  const node = fakeNode(store, overrides);
-  return new LeaseHost(node, new FeatureGate(node, 0xan));
+  return new LeaseHost(fakeNode(store, overrides));
 }
 
 test("a keep-alive is confirmed through the log, not from a partitioned member's memory", async () => {
@@ -64,18 +61,6 @@ test("a renewal is proposed without waiting for any read", async () => {
   isBusy = true;
   host.renewals.renew(1n, () => undefined);
   await expect.poll(() => propose.mock.calls.length, { timeout: 10_000 }).toBe(1);
-});
-
-test("no renewal is proposed while a member lacks support for leases, and none was ever granted", async () => {
-  const store = new TestStore();
-  const propose = vi.fn<(command: Uint8Array) => unknown>(async (command) => ({ result: store.command(command) }));
-  const host = new LeaseHost(fakeNode(store, { propose }), { isAvailable: async () => false } as unknown as FeatureGate);
-  host.start();
-  onTestFinished(() => host.stop());
-  // The host has polled the store by the time of the second renewal.
-  for (let round = 0; round < 2; round += 1)
-    expect(await new Promise((resolve) => host.renewals.renew(1n, resolve))).toMatchObject({ ttl: 0 });
-  expect(propose).not.toHaveBeenCalled();
 });
 
 test("a lease that is renewed while a long command blocks reads gets its full TTL", async () => {
@@ -185,7 +170,7 @@ function leaseService(node: RaftNode<KvMachine>): InnerCall {
   const backend = {
     authority: { hasState: true, state: new TestStore().machine.auth },
     node,
-    leases: new LeaseHost(node, new FeatureGate(node, 0xan)),
+    leases: new LeaseHost(node),
     space: { admit: async () => undefined },
     origin: () => ({ clusterId: 1n, memberId: 2n, raftTerm: 1 }),
     clusterId: 1n,
@@ -208,15 +193,6 @@ test.each(["leaseLeases", "leaseTimeToLive"] as const)("%s is not served by a pa
   };
   const service = leaseService(fakeNode(store, { read }));
   await expect(service(Lease.method[method], new Uint8Array(0))).rejects.toThrow("no leader");
-});
-
-test("a grant is not proposed while a member may not support leases", async () => {
-  const store = new TestStore();
-  const service = leaseService(fakeNode(store, {}));
-  const usable = vi.spyOn(LeaseHost.prototype, "usable").mockRejectedValue(new GrpcError(GrpcCode.UNAVAILABLE, "too old"));
-  onTestFinished(() => usable.mockRestore());
-  await expect(grantLease(service, 10)).rejects.toThrow("too old");
-  expect(store.machine.leases.size).toBe(0);
 });
 
 test("a lease gets at least the minimum TTL", async () => {

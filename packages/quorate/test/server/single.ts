@@ -54,7 +54,7 @@ export async function openSingle(
 }
 
 /**
- * Waits until the server has published its client URL and its support for leases, which it does in the background. Tests that
+ * Waits until the server has published its client URL and its feature version, which it does in the background. Tests that
  * count log entries call this first, so that those two entries do not interfere.
  */
 export async function introduced({ server }: Single): Promise<void> {

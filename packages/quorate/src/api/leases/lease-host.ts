@@ -1,7 +1,6 @@
 /** This member's part in leases: it measures their time, expires them while it leads, and renews them for clients. */
 import type { RaftNode } from "@quorate/raft";
-import { FeatureVersion, type KvMachine, LEASE_POLL_MS, type Lease, type LeaseKeeper, LeaseTimer } from "../../store/index.js";
-import type { FeatureGate } from "../feature-gate.js";
+import { type KvMachine, LEASE_POLL_MS, type Lease, type LeaseKeeper, LeaseTimer } from "../../store/index.js";
 import { Lane } from "../lanes.js";
 import { Poll } from "../poll.js";
 import { LeaseDeadlines } from "./deadlines.js";
@@ -11,14 +10,10 @@ export class LeaseHost {
   readonly renewals: Renewals;
   readonly deadlines: LeaseDeadlines;
   readonly #leaseTimer: LeaseTimer;
-  readonly #features: FeatureGate;
   readonly #poll = new Poll(() => this.#leaseTimer.poll(), LEASE_POLL_MS);
-  /** Spares the first renewal a linearizable read, which takes seconds under overload. */
-  #hasSeenLease = false;
 
-  constructor(node: RaftNode<KvMachine>, features: FeatureGate, warn: (message: string) => void = ignore) {
-    this.#features = features;
-    this.renewals = new Renewals(node, (timeoutMs) => this.mayExist(timeoutMs));
+  constructor(node: RaftNode<KvMachine>, warn: (message: string) => void = ignore) {
+    this.renewals = new Renewals(node);
     this.deadlines = new LeaseDeadlines(node, warn);
     this.#leaseTimer = new LeaseTimer({
       nowMs: () => performance.now(),
@@ -27,7 +22,6 @@ export class LeaseHost {
         void node
           .read(({ leases }) => ({ leases, seen: select(leases) }), { consistency: "stale" })
           .then(({ leases, seen }) => {
-            this.#hasSeenLease ||= leases.size > 0;
             done(seen);
             this.deadlines.check(leases);
             if (leases.size === 0 && this.keeper.isIdle) this.#poll.foundNothing();
@@ -65,16 +59,6 @@ export class LeaseHost {
   /** Rounded down, as in etcd: a lease of 10 seconds has 9 left at once. */
   secondsLeft(lease: Lease): number {
     return Math.max(0, Math.ceil(this.leftMs(lease) / 1000) - 1);
-  }
-
-  /** False if no lease was ever granted and none can be granted now. Lease commands must not be proposed then. */
-  mayExist(timeoutMs: number): Promise<boolean> {
-    return this.#hasSeenLease ? Promise.resolve(true) : this.#features.isAvailable(FeatureVersion.leases, timeoutMs);
-  }
-
-  /** Resolves when leases can be granted. In a new cluster, that is when all members have started. */
-  usable(timeoutMs: number): Promise<void> {
-    return this.#features.require(FeatureVersion.leases, "granting a lease", timeoutMs);
   }
 }
 

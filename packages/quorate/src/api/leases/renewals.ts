@@ -27,14 +27,11 @@ interface Waiting {
 
 export class Renewals {
   readonly #node: RaftNode<KvMachine>;
-  readonly #mayExist: (timeoutMs: number) => Promise<boolean>;
   #waiting: Waiting[] = [];
   #isBusy = false;
 
-  /** `mayExist`: whether there can be any lease. */
-  constructor(node: RaftNode<KvMachine>, mayExist: (timeoutMs: number) => Promise<boolean>) {
+  constructor(node: RaftNode<KvMachine>) {
     this.#node = node;
-    this.#mayExist = mayExist;
   }
 
   /** The `settle` callbacks run in the order in which the renewals were requested. */
@@ -64,7 +61,6 @@ export class Renewals {
   }
 
   async #commit(ids: readonly bigint[]): Promise<readonly number[]> {
-    if (!(await this.#mayExist(GIVE_UP_AFTER_MS))) return [];
     const command = encodeCommand("leaseRenew", encodeLeaseIds(ids));
     const deadline = performance.now() + GIVE_UP_AFTER_MS;
     for (;;) {

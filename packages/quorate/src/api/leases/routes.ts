@@ -12,7 +12,6 @@ import {
   Lease as LeaseService,
   LeaseTimeToLiveRequestSchema,
 } from "../../protocol/gen/lease_pb.js";
-import { LEASE_NOT_FOUND } from "../../protocol/index.js";
 import { encode } from "../../protocol/rpc.js";
 import {
   decodeLeaseGrant,
@@ -29,7 +28,7 @@ import type { CallContext } from "../../transport/context.js";
 import type { Reply } from "../../transport/grpc/frame.js";
 import type { StreamCall, StreamListener } from "../../transport/grpc/router.js";
 import type { Backend } from "../backend.js";
-import { describedError, faultError } from "../errors.js";
+import { describedError } from "../errors.js";
 import { headerAt } from "../header.js";
 import { decodeRequest, decodeWith } from "../pipeline/decode-request.js";
 import type { RpcEndpoint } from "../pipeline/pipeline.js";
@@ -57,7 +56,6 @@ async function grant(backend: Backend, bytes: Uint8Array, context: CallContext, 
   // The log stores a grant in the format of the request, so the store has its codec.
   const asked = decodeWith(decodeLeaseGrant, bytes);
   await backend.space.admit(LEASE_COST_BYTES, timeoutOf(context));
-  await backend.leases.usable(timeoutOf(context));
   const id = asked.id === 0n ? randomId() : asked.id;
   const ttl = Math.max(minTtl, asked.ttl);
   // The clock is read here and not when the grant is applied, so that every member and every replay finds the same deadline.
@@ -72,10 +70,7 @@ function randomId(): bigint {
 
 async function revoke(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Uint8Array> {
   const id = decodeRequest(LeaseRevokeRequestSchema, bytes).ID;
-  const admitted = backend.leases.mayExist(timeoutOf(context)).then((mayExist) => {
-    if (!mayExist) throw faultError(LEASE_NOT_FOUND);
-  });
-  return backend.order.after(context.caller, admitted, timeoutOf(context), (timeoutMs) =>
+  return backend.order.after(context.caller, null, timeoutOf(context), (timeoutMs) =>
     propose(backend, "leaseRevoke", encodeLeaseIds([id]), context, timeoutMs),
   );
 }

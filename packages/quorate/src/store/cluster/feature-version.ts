@@ -4,8 +4,7 @@
  * until then. See docs/internals/feature-versions.md.
  *
  * Version 2 has no log entry of its own, because 0.2.0 grants leases without one. A member infers it from having seen a lease.
- * After restoring a snapshot without leases, the member reports version 1 and checks the announcements again. Applying a
- * command never depends on this difference.
+ * After restoring a snapshot without leases, the member reports version 1. Applying a command never depends on this difference.
  */
 import { WireReader, WireWriter } from "../../protocol/wire-format.js";
 import { encodeCommand } from "../commands.js";

@@ -138,12 +138,6 @@ export const SERVER_LEASES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/quorate/src/api/leases/routes.ts", "server/lease-host", [
     {
-      id: "SX19",
-      title: "a lease is granted before every member supports leases",
-      find: "await backend.leases.usable(timeoutOf(context));",
-      replace: "",
-    },
-    {
       id: "SX20",
       title: "a lease can be shorter than an election",
       find: "Math.max(minTtl, asked.ttl)",

@@ -30,14 +30,6 @@ export const STORE_OVERLOAD: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/quorate/src/api/leases/lease-host.ts", "server/lease-host", [
-    {
-      id: "SO05",
-      title: "a renewal is proposed before every member supports leases",
-      find: "||= leases.size > 0",
-      replace: "||= leases.size >= 0",
-    },
-  ]),
   ...bugsIn("packages/quorate/src/client/data/keep-alive.ts", "client/lease-time", [
     {
       id: "SO06",
