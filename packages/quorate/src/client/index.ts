@@ -43,7 +43,7 @@ export type { RunJobOptions } from "./jobs/request.js";
 export type { ScheduledJob, ScheduleOptions } from "./jobs/schedule.js";
 export type { JobAttempt, JobGap, JobStatus, JobsOptions } from "./jobs/status.js";
 export { Store, type WriteOptions } from "./store.js";
-export { normalizeAddress, parseAddress, urlOf } from "./transport/address.js";
+export { normalizeAddress, parseAddress } from "./transport/address.js";
 export { Login } from "./transport/auth/login.js";
 export { withLogin } from "./transport/auth/login-channel.js";
 export type { ConnectAuthOptions, Secret } from "./transport/auth/options.js";

@@ -92,8 +92,6 @@ async function whyNoSocket(directory: string): Promise<string> {
       .catch(() => "its process does not respond");
     return `the store is not serving yet: ${reason ?? "it is loading its data"}`;
   }
-  if (await isListening(directory, "grpc"))
-    return "the application runs an earlier version of Quorate, which does not support this command: upgrade it";
   return (
     "the process that uses this directory has no local socket, because it is still starting, is quorate etcd, has localSocket: false, " +
     "or runs an earlier version of Quorate: try again, or pass a server's client address with --endpoints"

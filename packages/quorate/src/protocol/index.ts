@@ -5,7 +5,6 @@ export {
   checkPutRequest,
   checkRangeRequest,
   checkTxnRequest,
-  HIGHEST_MAX_TXN_OPS,
   isReadOnly,
   isSerializable,
   MAX_TXN_OPS,

@@ -1,7 +1,7 @@
 /** The etcd v3 services over gRPC, and the server that puts them in front of a node. */
 
 export type { AutoCompaction } from "../api/index.js";
-export { API_VERSION, SERVER_STOPPED, TOO_MANY_REQUESTS } from "../api/index.js";
+export { SERVER_STOPPED, TOO_MANY_REQUESTS } from "../api/index.js";
 export { type CallContext, IN_PROCESS, mappedError } from "../transport/context.js";
 export { countsOf } from "../transport/grpc/call-counts.js";
 export type { Reply } from "../transport/grpc/frame.js";

@@ -3,48 +3,35 @@
  * Start reading at machine.ts (the replicated state machine) and mvcc/mvcc.ts (the store itself).
  */
 export * from "./auth/index.js";
-export { type Alarm, type AlarmName, AlarmType } from "./cluster/alarms.js";
-export { alarmCommand, announcementCommand, decodeClusterRecord, leaseCheckpointCommand } from "./cluster/compat.js";
+export { type Alarm, AlarmType } from "./cluster/alarms.js";
+export { alarmCommand, announcementCommand, leaseCheckpointCommand } from "./cluster/compat.js";
 export {
   announcedVersion,
-  decodeRaisedVersion,
   FeatureVersion,
   raiseFeatureVersionCommand,
   SUPPORTED_FEATURE_VERSION,
 } from "./cluster/feature-version.js";
-export type { ClusterRecord } from "./cluster/records.js";
 export { startRevisionCommand } from "./cluster/start-revision.js";
 export { commandText, commandWrites, quoted } from "./command-table.js";
-export {
-  CLIENT_URL_LIMIT_BYTES,
-  CLIENT_URLS_LIMIT,
-  CommandKind,
-  decodeAttributes,
-  encodeAttributes,
-  encodeCommand,
-  type MemberAttributes,
-  NAME_LIMIT_BYTES,
-} from "./commands.js";
+export { CommandKind, decodeAttributes, encodeAttributes, encodeCommand, type MemberAttributes } from "./commands.js";
 export {
   decodeLeaseExpiry,
   decodeLeaseGrant,
-  decodeLeaseIds,
   decodeRenewedTtls,
   encodeLeaseExpiry,
   encodeLeaseGrant,
   encodeLeaseIds,
   type LeaseExpiry,
-  type LeaseGrant,
   MAX_LEASE_TTL,
 } from "./leases/commands.js";
 export { LEASE_POLL_MS, LeaseKeeper } from "./leases/keeper.js";
-export { LEASES_LIMIT, type Lease, type LeaseTable } from "./leases/table.js";
+export type { Lease, LeaseTable } from "./leases/table.js";
 export { type LeaseMember, LeaseTimer } from "./leases/timer.js";
 export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION } from "./machine.js";
 export { OperationCounts } from "./mvcc/counts.js";
 export type { HistoryHash } from "./mvcc/history-hash.js";
 export type { RangeChunk } from "./mvcc/range-chunk.js";
-export { type CommandResult, decodeResult, encodeFault, encodeResponseWithHeader, type ResponseOrigin } from "./results.js";
+export { decodeResult, encodeResponseWithHeader, type ResponseOrigin } from "./results.js";
 export { isStoreSnapshot } from "./snapshot/reader.js";
 export { CHUNK_BYTES, SnapshotError } from "./snapshot/writer.js";
 export { sorting } from "./sorting.js";

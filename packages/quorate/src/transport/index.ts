@@ -12,7 +12,7 @@
  * to it. h2spec checks its conformance, and test/transport covers fuzzing and known attacks. Requests other than gRPC are
  * relayed to Node's HTTP/1.1 server (port/http2-relay.ts). The client's `connect()` uses `node:http2`.
  */
-export { Connection, type ConnectionOptions } from "./http2/connection.js";
+export { Connection } from "./http2/connection.js";
 export { ErrorCode } from "./http2/frames.js";
 export { type HeaderToSend, PreparedHeaders } from "./http2/hpack/encoder.js";
 export type { RequestHeaders } from "./http2/request.js";

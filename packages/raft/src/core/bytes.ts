@@ -132,10 +132,6 @@ export class ByteReader {
     this.#end = end;
   }
 
-  get position(): number {
-    return this.#at;
-  }
-
   get remaining(): number {
     return this.#end - this.#at;
   }

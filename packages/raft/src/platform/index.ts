@@ -2,7 +2,5 @@ export * from "./clock.js";
 export { createLookup, defaultReplicaName, findOwnAddress, retryingLookup } from "./discovery/discover.js";
 export * from "./disk/disk.js";
 export * from "./random.js";
-export { parseAddress } from "./tcp/address.js";
 export { createTransport } from "./tcp/create-transport.js";
-export { timeoutsFor } from "./tcp/options.js";
 export * from "./tcp/transport.js";

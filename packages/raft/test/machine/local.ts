@@ -46,7 +46,6 @@ export class LocalLeader<State, Commands> {
     this.leader = this.executor.lead({
       name: "a",
       maxEntryBytes: 64 * 1024,
-      electionTimeoutMs: 1000,
       members: () => [{ name: "a", code: this.executor.code }],
       nextUint32: () => Math.imul(++nextRandom, 0x9e3779b1) >>> 0,
       warn: (message) => this.warnings.push(message),

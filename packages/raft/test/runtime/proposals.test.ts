@@ -28,7 +28,7 @@ function three(): { readonly proposals: Proposals; readonly told: readonly strin
   for (const each of [forwarded, placed]) proposals.add(each.proposal);
   const [first, second] = proposals.takeWaiting(2, 1000);
   if (first === undefined || second === undefined) throw new Error("they do not wait");
-  proposals.forwarded(1, [first], "a", "1 a", 0);
+  proposals.forwarded(1, [first], "a", "1 a");
   proposals.placed([second], 7, 2);
   proposals.add(waiting.proposal);
   return { proposals, told: [waiting.told, forwarded.told, placed.told] };
@@ -135,7 +135,7 @@ test("a settled command is not requeued with the rest of its request, and is not
   const proposals = new Proposals();
   const [impatient, patient] = [proposal(500), proposal()];
   for (const each of [impatient, patient]) proposals.add(each.proposal);
-  proposals.forwarded(1, proposals.takeWaiting(2, 1000), "a", "1 a", 0);
+  proposals.forwarded(1, proposals.takeWaiting(2, 1000), "a", "1 a");
   proposals.expire(500);
   // The recipient responds with `notLeader`, so the unsettled proposals wait for the next leader.
   proposals.requeue(proposals.takeForwarded(1));

@@ -47,7 +47,7 @@ test("a shed command is reported as not executed, and can no longer be sent", ()
 test("a command that was forwarded is never shed", () => {
   const { proposals, shed } = queueOf([999, 4.5], NEW);
   const sent = proposals.takeWaiting(10, 10);
-  proposals.forwarded(1, sent, "leader", "1 leader", 0);
+  proposals.forwarded(1, sent, "leader", "1 leader");
   expect(shed()).toBe(950);
   expect(sent.map(({ state }) => state)).not.toContain("settled");
   expect(() => proposals.shed(sent)).toThrow("has not left this node");

@@ -22,7 +22,7 @@ export interface Chunk {
 
 export interface Download {
   readonly endpoint: string;
-  /** etcd and older versions of Quorate send their own format, whichever was requested. */
+  /** etcd sends its own format, whichever was requested. */
   readonly format: SnapshotFormat;
   readonly chunks: AsyncIterable<Chunk>;
 }

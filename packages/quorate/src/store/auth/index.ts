@@ -1,13 +1,12 @@
 /** Users, roles and permission checks. */
 export { Access, type Verdict } from "./access.js";
 export { applyAuthChange, enableFault } from "./changes.js";
-export { type AuthData, type Permission, PermissionType, type RoleData, type UserData } from "./data.js";
+export { type AuthData, type Permission, PermissionType, type RoleData } from "./data.js";
 export * as AuthFaults from "./faults.js";
 export {
   ANONYMOUS,
   admittedIdentity,
   commandOnBehalfOf,
-  decodeOnBehalfOf,
   type Identity,
   INVALID_CREDENTIALS,
   identityPrefix,
@@ -15,5 +14,5 @@ export {
 } from "./identity.js";
 export { AFTER_ALL_KEYS, type KeyRange, keyRange, merged } from "./key-ranges.js";
 export { AuthLimits } from "./limits.js";
-export { type AuthRecord, type AuthRecordFields, authCommand, decodeAuthRecord, encodeAuthRecord } from "./records.js";
+export { type AuthRecordFields, authCommand, decodeAuthRecord, encodeAuthRecord } from "./records.js";
 export { AuthState, type Login, MAX_LOGINS, ROOT, remember, sortedNames } from "./state.js";

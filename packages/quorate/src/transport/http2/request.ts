@@ -7,8 +7,6 @@ export class RequestHeaders {
   readonly bytes: number;
   readonly method: string = "";
   readonly path: string = "";
-  /** Not validated, because some clients send a URL or a resolver name. */
-  readonly authority: string = "";
   /** Infinity: not given. */
   readonly contentLength: number = Number.POSITIVE_INFINITY;
   /** Why the request is invalid. Null: it is valid. */
@@ -39,7 +37,6 @@ export class RequestHeaders {
       if (kind === FieldKind.METHOD) this.method = value;
       else if (kind === FieldKind.PATH) this.path = value;
       else if (kind === FieldKind.SCHEME) scheme = value;
-      else this.authority = value;
     }
     if (this.method === "" || (this.method !== "CONNECT" && (this.path === "" || scheme === ""))) {
       this.fault ??= ":method, :scheme or :path is missing";

@@ -82,7 +82,6 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     this.#leader = machine.lead({
       name: NAME,
       maxEntryBytes,
-      electionTimeoutMs: Number.POSITIVE_INFINITY,
       slices: {
         run(_limit, step) {
           while (step(TEST_STOPWATCH));

@@ -73,7 +73,6 @@ export interface LeaderContext {
   /** True for a group of a host, which can be created in the middle of a deploy. */
   readonly isHosted?: boolean;
   readonly maxEntryBytes: number;
-  readonly electionTimeoutMs: number;
   /** Absent where user code cannot stall anything, as in offline tools. */
   readonly slices?: UserCodeSlices;
   /** Absent where there are no elections. */

@@ -65,7 +65,7 @@ export interface Report extends Contact {
   /** The address of a leader that the replica has recently heard from. */
   readonly leader: string | null;
   readonly isLeaving: boolean;
-  /** Absent in reports from earlier versions. It is encoded at the end of the probe, where those versions ignore it. */
+  /** Absent in an observer's report (working-cluster.ts). It is encoded at the end of the probe. */
   readonly details?: ReportDetails;
 }
 

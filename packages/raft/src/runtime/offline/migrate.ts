@@ -93,7 +93,6 @@ function adoptInitialState(machine: StateMachine): void {
   const leader = executor.lead({
     name: "",
     maxEntryBytes: Number.POSITIVE_INFINITY,
-    electionTimeoutMs: Number.POSITIVE_INFINITY,
     members: () => [],
     nextUint32: () => 0,
     warn(message) {

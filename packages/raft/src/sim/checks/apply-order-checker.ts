@@ -396,7 +396,4 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
   #showState(): void {
     this.#applyOrder.evidence?.sawState(this.#name, this.position, this.inner);
   }
-  set place(position: number) {
-    this.position = position;
-  }
 }

@@ -54,7 +54,7 @@ const membersView = z.object({
 const newMember = z.object({
   name: z.string().optional(),
   address: z.string(),
-  /** Present if the address was given as a URL. Earlier versions ignore it. */
+  /** Present if the address was given as a URL. */
   scheme: z.enum(["http", "https"]).optional(),
 });
 

@@ -149,7 +149,7 @@ export class ProposalDispatcher {
     // A large batch on top of others would overfill the pipeline, and light callers would wait for it to drain.
     const maxBytes = raft.lastApplied < raft.lastLogIndex ? this.#admission.window.batchBytes : MAX_BATCH_BYTES;
     const batch = this.#admission.take(requestId, Math.min(half, MAX_PER_TURN), maxBytes, now);
-    proposals.forwarded(requestId, batch, raft.id, leadership(), now);
+    proposals.forwarded(requestId, batch, raft.id, leadership());
     return {
       from: raft.id,
       entryType: batch[0]?.entryType ?? "command",
@@ -169,7 +169,7 @@ export class ProposalDispatcher {
       this.#handleOutcome(requestId, batch, { refusal: "notLeader" });
       return false;
     }
-    proposals.forwarded(requestId, batch, leaderId, leadership(), now);
+    proposals.forwarded(requestId, batch, leaderId, leadership());
     return true;
   }
 

@@ -117,10 +117,6 @@ export class ProposalList {
     return this.#first;
   }
 
-  get last(): Proposal | null {
-    return this.#last;
-  }
-
   add(proposal: Proposal): void {
     this.insertAfter(this.#last, proposal);
   }
