@@ -175,6 +175,7 @@ test.each<[string, unknown, string]>([
 test.each<[object, string]>([
   [{ name: "b", cluster: undefined }, "cluster is undefined"],
   [{ cluster: undefined }, "cluster is undefined"],
+  [{ cluster: null }, "cluster is undefined"],
   [{ discover: undefined }, "discover is undefined"],
   [{ name: "b" }, "cluster is missing, although name is set"],
 ])("a process with %o forms its own cluster only with singleNode", async (options, cause) => {
@@ -182,6 +183,14 @@ test.each<[object, string]>([
   await expect(openStore({ ...options, directory })).rejects.toThrow(new RegExp(`^${cause}.*singleNode: true`));
   expect(readdirSync(directory)).toEqual([]);
   await using store = await openStore({ ...options, directory, singleNode: true });
+  expect(await store.put("a", "1")).toBeGreaterThan(0);
+});
+
+test("an option that is null is not set, unless that would turn off security", async () => {
+  const directory = join(folder, "nulls");
+  for (const option of ["secret", "peerTls", "clientTls"])
+    await expect(openStore({ directory, listenClient: "127.0.0.1:0", [option]: null })).rejects.toThrow(option);
+  await using store = await openStore({ directory, quotaBytes: null, auth: null, join: null, name: null } as never);
   expect(await store.put("a", "1")).toBeGreaterThan(0);
 });
 

@@ -161,11 +161,9 @@ export function isObject(value: unknown): value is Readonly<Record<string, unkno
 
 /** Validates the options that are set. `prefix` is the path to a nested object. */
 export function checkFields(rows: NonNullable<OptionType<unknown>["fields"]>, given: object, prefix = ""): void {
-  for (const [name, { check, target, fields }] of Object.entries(rows)) {
+  for (const [name, { check }] of Object.entries(rows)) {
     const value: unknown = Reflect.get(given, name);
-    // The Raft node reads null as not set.
-    const isUnset = value === undefined || (value === null && target !== undefined && fields === undefined);
-    if (!isUnset) check?.(`${prefix}${name}`, value);
+    if (value !== undefined) check?.(`${prefix}${name}`, value);
   }
 }
 

@@ -51,6 +51,9 @@ export function parseCluster(text: string): readonly Founder[] {
   });
 }
 
+/** Null must not turn a security option off, so it reaches that option's own check. For `autoCompaction`, it is a value. */
+const KEEPS_NULL = new Set(["secret", "tls", "peerTls", "clientTls", "autoCompaction"]);
+
 /**
  * Returns the options of `call` as a plain object, which includes those that `given` inherits, such as the getters of a
  * configuration class. Throws if a key is not in `names`. The values are not checked.
@@ -62,7 +65,8 @@ export function readMemberOptions<Options extends object>(
   needed: string,
 ): Options {
   checkOptionNames(call, given, names, needed);
-  const options = readOptions(call, checkedLater(names), given);
+  const read = Object.entries(readOptions(call, checkedLater(names), given));
+  const options = Object.fromEntries(read.filter(([name, value]) => value !== null || KEEPS_NULL.has(name))) as Options;
   // These determine the cluster ID, and 0.13.0 read them only in some cases if they were inherited.
   const identity = ["clusterToken", "leases", ...(Reflect.get(options, "leases") === true ? ["electionTimeoutMs"] : [])];
   const inherited = identity.find((name) => Reflect.get(options, name) !== undefined && !Object.hasOwn(given, name));
