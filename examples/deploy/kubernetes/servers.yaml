@@ -1,5 +1,6 @@
 # Three servers with persistent volumes. Clients connect to quorate:2379. Create the secret first:
 #   openssl rand -hex 32 | kubectl create secret generic quorate-peers --from-file=secret=/dev/stdin
+# The pods become ready once you have enabled authentication. See docs/guides/deployment.md.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -40,10 +41,9 @@ spec:
           image: registry.example/app:1
           command: [quorate, serve]
           env:
+            # Commands in the pod, such as `quorate backup -`, use the local socket in this directory, and need no login.
             - { name: QUORATE_DATA, value: /data/quorate }
             - { name: QUORATE_CLIENT_LISTEN, value: "0.0.0.0:2379" }
-            # For commands in the pod, such as `quorate backup -`.
-            - { name: QUORATE_ENDPOINTS, value: "127.0.0.1:2379" }
             - { name: QUORATE_DISCOVER, value: "dns:quorate-peers:2380" }
             # With persistent volumes, any two servers can resume after a full shutdown.
             - { name: QUORATE_MIN_VOTERS, value: "3" }
@@ -107,7 +107,7 @@ spec:
   ports:
     - { name: peer, port: 2380, targetPort: peer }
 ---
-# The secret protects only the peer port. Restrict this port with a NetworkPolicy or client certificates.
+# Clients must log in. Unless the pod network encrypts traffic, also enable TLS to protect their passwords: docs/guides/tls.md.
 apiVersion: v1
 kind: Service
 metadata:

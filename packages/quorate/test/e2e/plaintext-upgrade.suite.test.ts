@@ -4,30 +4,30 @@
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { CLI, onLoopback, ProcessCluster, Processes, PUBLIC_HOSTS, portOf, until } from "@quorate/test-support";
+import { CLI, ProcessCluster, Processes, PUBLIC_HOSTS, until } from "@quorate/test-support";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../src/index.js";
 
 const OLD = process.env["OLD_PROGRAM"] ?? "";
 const isSkipped = OLD === "" || process.env["IN_NAMESPACE"] !== "1";
-const INSECURE = { QUORATE_INSECURE_PEERS: "true" };
-const SECRET = { QUORATE_SECRET: "0123456789abcdef".repeat(4) };
+const INSECURE = { QUORATE_INSECURE_PEERS: "true", QUORATE_INSECURE_CLIENTS: "true" };
+const SECRET = { QUORATE_SECRET: "0123456789abcdef".repeat(4), QUORATE_INSECURE_CLIENTS: "true" };
 
 const processes = new Processes();
 afterEach(() => processes.endAll());
 
-async function publicCluster(): Promise<ProcessCluster> {
-  const members = [...(await onLoopback(["a", "b", "c"]))].map(
-    ([name, { peer, client }], index) => [name, { peer: `${PUBLIC_HOSTS[index]}:${portOf(peer)}`, client }] as const,
+function publicCluster(): ProcessCluster {
+  const members = ["a", "b", "c"].map(
+    (name, index) => [name, { peer: `${PUBLIC_HOSTS[index]}:2380`, client: `${PUBLIC_HOSTS[index]}:2379` }] as const,
   );
   return new ProcessCluster(processes, new Map(members));
 }
 
 test.skipIf(isSkipped)(
-  "servers upgrade and roll back with one variable, and then get a secret",
+  "servers upgrade and roll back with the same variables, and then get a secret",
   { timeout: 600_000 },
   async () => {
-    const cluster = await publicCluster();
+    const cluster = publicCluster();
     const store = connect({ endpoints: cluster.endpoints });
     onTestFinished(() => store.close());
     let writes = 0;
@@ -59,7 +59,7 @@ test.skipIf(isSkipped)(
 
     for (const name of cluster.names) start(name, OLD);
     await write();
-    // A member that is upgraded without the variable refuses to start, and its data still opens with the old build.
+    // A member that is upgraded without the variables refuses to start, and its data still opens with the old build.
     await cluster.stop("a");
     const refused = start("a", CLI);
     expect([(await refused.ended).code, refused.errors]).toEqual([2, expect.stringContaining("QUORATE_INSECURE_PEERS")]);
@@ -83,7 +83,7 @@ test.skipIf(isSkipped)(
 );
 
 test.skipIf(isSkipped).each(["openRaftNode", "openRaftHost", "openStore"])("both builds of %s accept insecure", async (open) => {
-  const cluster = await publicCluster();
+  const cluster = publicCluster();
   const script = `
     const [, program, open, options] = process.argv;
     const { createRequire } = await import("node:module");

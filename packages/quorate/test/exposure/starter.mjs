@@ -1,9 +1,10 @@
 // Starts one member for each request on standard input, and prints who can reach it, or why it was refused.
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
+import { promisify } from "node:util";
 import { CLI, QUORATE_BUNDLE, RAFT_BUNDLE } from "@quorate/test-support";
 
 /** @typedef {import("./starts.slow.test.js").Options} Options */
@@ -26,7 +27,7 @@ const SILENT = {
 /** @param {Options} options */
 function discovering({ name: _name, cluster, ...rest }) {
   const discover = cluster.split(",").map((member) => member.slice(member.indexOf("=") + 1));
-  return { ...rest, discover, peerAddress: discover[0] ?? "" };
+  return { ...rest, discover, peerAddress: discover[0] ?? "", expect: discover.length };
 }
 
 /** @param {import("quorate").StoreOptions} options */
@@ -52,7 +53,7 @@ async function run(words, variables) {
 function variablesOf(options, prefix = "QUORATE_") {
   const entries = Object.entries(/** @type {Record<string, string | object | undefined>} */ (options)).flatMap(
     ([option, value]) => {
-      if (typeof value === "object" || option === "peerTls")
+      if (typeof value === "object" || option === "peerTls" || option === "clientTls")
         return Object.entries(
           variablesOf(
             typeof value === "object" ? value : { certFile: undefined },
@@ -69,7 +70,8 @@ function variablesOf(options, prefix = "QUORATE_") {
 
 /** @param {Options} options */
 function runEtcd(options) {
-  const { name, cluster, directory, listenPeer, listenClient, peerTls, peerAutoTls } = options;
+  const { name, cluster, directory, listenPeer, listenClient, peerTls, peerAutoTls, clientTls } = options;
+  const clientUrl = `${clientTls === undefined ? "http" : "https"}://${listenClient}`;
   const scheme = (peerTls ?? peerAutoTls) ? "https://" : "http://";
   const own = discovering(options).peerAddress;
   const flags = {
@@ -78,8 +80,11 @@ function runEtcd(options) {
     "initial-cluster": cluster.replaceAll("=", `=${scheme}`),
     "initial-advertise-peer-urls": scheme + own,
     "listen-peer-urls": scheme + (listenPeer ?? own),
-    "listen-client-urls": `http://${listenClient}`,
-    "advertise-client-urls": `http://${listenClient}`,
+    "listen-client-urls": clientUrl,
+    "advertise-client-urls": clientUrl,
+    "cert-file": clientTls?.certFile,
+    "key-file": clientTls?.keyFile,
+    "trusted-ca-file": clientTls?.trustedCaFile,
     "peer-auto-tls": peerAutoTls,
     "peer-cert-file": peerTls?.certFile,
     "peer-key-file": peerTls?.keyFile,
@@ -116,15 +121,39 @@ async function accepts(host, port) {
   return status === "fulfilled";
 }
 
+/** @param {import("./starts.slow.test.js").PeerProbe} probe */
+async function reachOfPeerPort({ port, hosts, awaited }) {
+  // A member whose name resolves to loopback listens on its other addresses a moment later.
+  const deadline = performance.now() + PATIENCE_MS;
+  while (awaited !== undefined && !(await accepts(awaited, port)) && performance.now() < deadline) await setTimeout(10);
+  for (const host of hosts) if (await accepts(host, port)) return host.startsWith("127.") ? "loopback" : "open";
+  return "closed";
+}
+
+/** Returns the first of the callers that the port serves. @param {Options} options @param {import("./starts.slow.test.js").ClientProbe} probe */
+async function reachOfClientPort({ directory, listenClient = "" }, { callers, setUp = [] }) {
+  for (const words of setUp)
+    await promisify(execFile)(process.execPath, [CLI, ...words, "--data", directory, "--timeout-ms", String(PATIENCE_MS)]);
+  let refusal = "";
+  for (const [name, credentials] of Object.entries(callers)) {
+    const client = quorate.connect({ endpoints: listenClient, ...credentials });
+    try {
+      await client.get("key", { timeoutMs: PATIENCE_MS });
+      return name;
+    } catch (error) {
+      refusal = String(error);
+    } finally {
+      await client.close();
+    }
+  }
+  return refusal;
+}
+
 /** @param {Request} request */
-async function start({ way, options, unset, port, hosts, awaited }) {
+async function start({ way, options, unset, probe }) {
   const member = await WAYS[way]?.({ ...options, ...(unset !== undefined && { [unset]: undefined }) });
   try {
-    // A member whose name resolves to loopback listens on its other addresses a moment later.
-    const deadline = performance.now() + PATIENCE_MS;
-    while (awaited !== undefined && !(await accepts(awaited, port)) && performance.now() < deadline) await setTimeout(10);
-    for (const host of hosts) if (await accepts(host, port)) return host.startsWith("127.") ? "loopback" : "open";
-    return "closed";
+    return await ("callers" in probe ? reachOfClientPort(options, probe) : reachOfPeerPort(probe));
   } finally {
     await member?.close();
   }

@@ -12,9 +12,10 @@ import {
   PUBLIC_HOSTS,
 } from "@quorate/test-support";
 import { afterAll, describe, expect, test } from "vitest";
-import type { ServerOptions } from "../../src/index.js";
+import type { ConnectOptions, ServerOptions } from "../../src/index.js";
 
-export interface Options extends Pick<ServerOptions, "directory" | "listenPeer" | "listenClient" | "peerTls" | "peerAutoTls"> {
+export interface Options
+  extends Pick<ServerOptions, "directory" | "listenPeer" | "listenClient" | "peerTls" | "peerAutoTls" | "clientTls"> {
   readonly name: string;
   readonly cluster: string;
 }
@@ -25,6 +26,17 @@ export interface Request {
   readonly options: Options;
   /** An option that is present but undefined, which JSON cannot express. */
   readonly unset?: string | undefined;
+  readonly probe: PeerProbe | ClientProbe;
+}
+
+export interface ClientProbe {
+  /** The commands to run through the local socket first. */
+  readonly setUp?: readonly (readonly string[])[] | undefined;
+  /** The first of these that is served decides the outcome. */
+  readonly callers: Readonly<Record<string, Omit<ConnectOptions, "endpoints">>>;
+}
+
+export interface PeerProbe {
   readonly port: number;
   /** Where to look for the peer port. The first host that accepts a connection decides the outcome. */
   readonly hosts: readonly string[];
@@ -120,8 +132,8 @@ async function checkPeerPort(starter: Child, way: string, place: Place, isIsolat
       ...(!LIBRARY.includes(way) && { listenClient: `127.0.0.1:${clientPort}` }),
     };
     const loopback = (place.listen ?? place.own) === "debian" ? "127.0.1.1" : "127.0.0.1";
-    const target = { port, hosts: isIsolated ? [OWN, loopback] : [loopback], awaited: place.isPublic ? OWN : loopback };
-    const outcome = await ask(starter, { way, options: { ...member, ...options }, unset, ...target });
+    const probe = { port, hosts: isIsolated ? [OWN, loopback] : [loopback], awaited: place.isPublic ? OWN : loopback };
+    const outcome = await ask(starter, { way, options: { ...member, ...options }, unset, probe });
     const starts = way === ETCD || allows === "everything" || (allows === "loopback" && !place.isPublic);
     const remedy =
       unset === undefined ? "set (secret|QUORATE_SECRET) .* set (insecure|QUORATE_INSECURE_PEERS)" : "set it, or remove it";
@@ -130,9 +142,69 @@ async function checkPeerPort(starter: Child, way: string, place: Place, isIsolat
   }
 }
 
-describe("the peer port on loopback", () => {
+const clients = folder.authority("clients");
+const clientTls = clients.issue("server", { names: `IP:127.0.0.1,IP:${OWN}` });
+const { trustedCaFile, ...withoutCa } = clientTls;
+const CLOSED = /serves only health checks and metrics/;
+
+interface ClientCredential extends Omit<Credential, "allows">, Pick<ClientProbe, "setUp"> {
+  /** Who is served on loopback, and who beyond it. */
+  readonly serves: readonly [string, string | RegExp];
+  readonly callers?: ClientProbe["callers"];
+}
+
+const CLIENT_CREDENTIALS: Readonly<Record<string, ClientCredential>> = {
+  none: { options: {}, serves: ["anyone", CLOSED], ways: [...SERVERS, ETCD] },
+  insecureClients: { options: { insecureClients: true }, serves: ["anyone", "anyone"] },
+  authentication: {
+    options: {},
+    setUp: [
+      ["user", "add", "root:password"],
+      ["auth", "enable"],
+    ],
+    callers: { anyone: {}, root: { auth: { user: "root", password: "password" } } },
+    serves: ["root", "root"],
+  },
+  "client certificates": {
+    options: { clientTls },
+    callers: { anyone: { tls: { trustedCaFile } }, holders: { tls: clients.issue("app") } },
+    serves: ["holders", "holders"],
+    ways: [...SERVERS, ETCD],
+  },
+  "optional client certificates": { options: { clientTls: { ...clientTls, optional: true } }, serves: ["anyone", CLOSED] },
+  "TLS without client certificates": {
+    options: { clientTls: withoutCa },
+    callers: { anyone: { tls: { trustedCaFile } } },
+    serves: ["anyone", CLOSED],
+  },
+  "unset certificates": {
+    options: { insecureClients: true },
+    unset: "clientTls",
+    serves: ["anyone", /^invalidArgument: .*set it, or remove it/],
+  },
+};
+
+async function checkClientPort(starter: Child, way: string, host: string): Promise<void> {
+  for (const [name, credential] of Object.entries(CLIENT_CREDENTIALS)) {
+    const { options, unset, setUp, serves, callers = { anyone: {} }, ways = SERVERS } = credential;
+    if (!ways.includes(way)) continue;
+    const [peerPort, port] = await freePorts(2);
+    const member = {
+      name: "a",
+      cluster: `a=127.0.0.1:${peerPort}`,
+      directory: processes.folder(),
+      listenClient: `${host}:${port}`,
+    };
+    const outcome = await ask(starter, { way, options: { ...member, ...options }, unset, probe: { setUp, callers } });
+    const expected = serves[host === OWN && way !== ETCD ? 1 : 0];
+    expect.soft(outcome, name).toEqual(typeof expected === "string" ? expected : expect.stringMatching(expected));
+  }
+}
+
+describe("on loopback", () => {
   const starter = startStarter(false);
-  test.each(WAYS)("%s", (way) => checkPeerPort(starter, way, ON_LOOPBACK, false));
+  test.each(WAYS)("the peer port of %s", (way) => checkPeerPort(starter, way, ON_LOOPBACK, false));
+  test.each([...SERVERS, ETCD])("the client port of %s", (way) => checkClientPort(starter, way, "127.0.0.1"));
 });
 
 const canIsolate = hasNamespaces();
@@ -147,11 +219,15 @@ describe.skipIf(!canIsolate).each(Object.entries(IN_NAMESPACE))("the peer port o
   test.each(WAYS)("%s", (way) => checkPeerPort(isolated(), way, place, true));
 });
 
+test.skipIf(!canIsolate).each([...SERVERS, ETCD])("the client port of %s on a public address", (way) =>
+  checkClientPort(isolated(), way, OWN),
+);
+
 test.skipIf(!canIsolate).each([
   // It is refused even though it would wait forever for an address of its own.
   ["openReplica with a function", /^invalidArgument: .* is not on loopback/],
   ["openRaftNode with its own transport", /^closed$/],
 ])("%s, at a remote address and without credentials", async (way, outcome) => {
   const options = { name: "a", cluster: "a=192.0.2.99:2380", directory: processes.folder() };
-  expect(await ask(isolated(), { way, options, port: 2380, hosts: [OWN] })).toMatch(outcome);
+  expect(await ask(isolated(), { way, options, probe: { port: 2380, hosts: [OWN] } })).toMatch(outcome);
 });

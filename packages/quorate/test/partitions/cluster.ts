@@ -6,7 +6,8 @@ import type { Network } from "./network.js";
 
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
-const SECRET = "0123456789abcdef".repeat(4);
+/** Only this test can reach the namespaces, and its clients must treat Quorate and etcd alike. */
+const VARIABLES = { QUORATE_SECRET: "0123456789abcdef".repeat(4), QUORATE_INSECURE_CLIENTS: "true" };
 
 export type Kind = "quorate" | "etcd";
 
@@ -18,7 +19,7 @@ export class Cluster extends ProcessCluster {
     super(processes, new Map(network.hosts.map((name) => [name, addressesAt(network.addressOf(name))])));
     for (const name of this.names) {
       const command = kind === "quorate" ? this.serveCommand(name) : [...this.etcdCommand(name), "--logger", "zap"];
-      this.spawn(name, network.on(name, command), { QUORATE_SECRET: SECRET, QUORATE_INSECURE_CLIENTS: "true" });
+      this.spawn(name, network.on(name, command), VARIABLES);
     }
     this.#clients = this.endpoints.map((endpoint) => connect([endpoint], 1000));
   }

@@ -75,6 +75,7 @@ spec:
     - name: writer
       image: registry.example/app:1
       command: [node, writer.mjs, $2, "$3"]
+      env: [{ name: ROOT_PASSWORD, value: "${ROOT_PASSWORD-}" }]
       resources: { requests: { cpu: 250m } }
       securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
       volumeMounts: [{ name: writer, mountPath: /app/writer.mjs, subPath: writer.mjs }]

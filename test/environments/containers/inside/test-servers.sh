@@ -3,10 +3,13 @@
 source "$(dirname "$0")/steps.sh"
 cd /opt/deploy/kubernetes
 
+export ROOT_PASSWORD=$(openssl rand -hex 16)
+
 members() { kubectl exec quorate-0 -- quorate member list; }
 start() {
   openssl rand -hex 32 | kubectl create secret generic quorate-peers --from-file=secret=/dev/stdin
-  kubectl apply -f servers.yaml && await 180 settled quorate 3 && start_writer_pod store-writer store quorate:2379
+  kubectl apply -f servers.yaml && await 180 all_unready && guide "Enabling authentication on the servers" &&
+    await 180 settled quorate 3 && start_writer_pod store-writer store quorate:2379
 }
 # A healthy update prints no error.
 update() { "$@" && timeout 300 sh update-servers.sh default 2>/tmp/errors && ! grep . /tmp/errors && settled quorate 3; }

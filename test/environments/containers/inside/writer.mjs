@@ -14,7 +14,7 @@ const noteGap = () => (window.longestGapMs = Math.max(window.longestGapMs, Math.
 /** Puts a new key each time, and looks for all acknowledged keys at each report. */
 async function storeWorkload() {
   const { connect } = await import("quorate");
-  const store = connect({ endpoints: targets });
+  const store = connect({ endpoints: targets, auth: { user: "root", password: process.env["ROOT_PASSWORD"] ?? "" } });
   const prefix = `writer/${Date.now()}/`;
   const keys = new Set();
   let next = 0;
