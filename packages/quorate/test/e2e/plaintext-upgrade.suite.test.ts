@@ -88,7 +88,7 @@ test.skipIf(isSkipped).each(["openRaftNode", "openRaftHost", "openStore"])("both
     const [, program, open, options] = process.argv;
     const { createRequire } = await import("node:module");
     const library = await import(createRequire(program).resolve(open === "openStore" ? "quorate" : "@quorate/raft"));
-    const more = open === "openStore" ? {} : { stateMachine: library.defineMachine({ version: 1, strict: true, initial: {}, commands: { nothing() {} } }) };
+    const more = open === "openStore" ? { insecureClients: true } : { stateMachine: library.defineMachine({ version: 1, strict: true, initial: {}, commands: { nothing() {} } }) };
     const member = await library[open]({ ...JSON.parse(options), ...more, insecure: true });
     process.on("SIGTERM", () => member.close().then(() => process.exit(0)));
     setInterval(() => member.readiness().ready && console.log("ready"), 50);`;
