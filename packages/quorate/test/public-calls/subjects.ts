@@ -8,7 +8,7 @@ import * as raftTesting from "@quorate/raft/testing";
 import { freePort, Processes } from "@quorate/test-support";
 import * as quorate from "quorate";
 import * as quorateTesting from "quorate/testing";
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 
 export interface Subject {
   readonly target: object;
@@ -83,18 +83,21 @@ function ofHost(select: (host: raft.RaftHost) => object) {
 }
 
 async function ofStore(): Promise<Subject> {
-  const store = closedLater(await quorate.openStore({ directory: folder() }));
-  // A lease waits for the entries that a member writes at startup.
-  await (await store.lease()).release();
+  const store = closedLater(await quorate.openStore({ directory: folder(), listenClient: "127.0.0.1:0" }));
   await store.put("key", "1");
   const samples = {
     ...{ key: "key", keys: "key", value: "2", revision: 0, by: 1, codec: quorate.text, work, name: "name", permits: 2 },
     ...{ prefix: "", token: 1, cron: "0 3 1 1 *", "backfillJob.options": { from: new Date(0) } },
   };
+  const leases = async (): Promise<unknown> => {
+    const response = await fetch(`http://${store.clientAddress}/v3/lease/leases`, { method: "POST", body: "{}" });
+    expect(response.status).toBe(200);
+    return Object(await response.json()).leases;
+  };
   return {
     target: store,
     samples,
-    state: async () => [await store.revision(), store.node.status().lastLogIndex, store.readiness()],
+    state: async () => [await store.revision(), await leases(), store.readiness()],
   };
 }
 
