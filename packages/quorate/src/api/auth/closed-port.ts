@@ -14,7 +14,7 @@ export const PORT_CLOSED_REASON =
   "To let anyone who can connect read and change all data, set --insecure-clients (insecureClients in a program)";
 
 /** Clients do not retry this code, not even for a watch. */
-export const PORT_CLOSED = new GrpcError(GrpcCode.PERMISSION_DENIED, `quorate: ${PORT_CLOSED_REASON}`);
+export const PORT_CLOSED = new GrpcError(GrpcCode.PERMISSION_DENIED, PORT_CLOSED_REASON);
 
 export function isExposed({ caller }: CallContext): boolean {
   return caller.via?.isExposed === true;
