@@ -117,7 +117,7 @@ test("a directory that was recovered elsewhere stays blocked, although a recover
   expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^1 .*do-not-start, so it cannot be recovered in place/s);
 });
 
-test("a server is asked for its leader on its client port, and the command warns if it cannot ask", async () => {
+test("a server is asked for its leader through its local socket, and the command warns if it cannot ask", async () => {
   const [a, b, c, own = "", other = "", third = "", closed = ""] = (await freePorts(7)).map((port) => `127.0.0.1:${port}`);
   const cwd = processes.folder();
   const flags = ["serve", `--discover=${a},${b},${c}`, "--insecure", "--min-voters=3"];
@@ -129,8 +129,11 @@ test("a server is asked for its leader on its client port, and the command warns
   const polling = { timeout: 60_000, interval: 500 };
   await expect.poll(() => quorate(`put key value --endpoints ${own}`), polling).toMatch(/^0 /);
 
-  expect(await recover(`${closed},${own}`, " --yes")).toMatch(/^1 .*has a leader, so a recovery would split it/s);
+  expect(await recover(closed, " --yes")).toMatch(/^1 .*has a leader, so a recovery would split it/s);
+  // A paused server does not respond, and the others elect a leader without it.
+  first.kill("SIGSTOP");
   expect(await recover(closed)).toMatch(new RegExp(`^2 .*could not check .*${closed}.*pass --yes`, "s"));
+  await expect.poll(() => quorate(`put key value --endpoints ${other}`), polling).toMatch(/^0 /);
   expect(await recover(own, ` --endpoints ${other}`)).toMatch(new RegExp(`^1 .*would split it: ${other} reports one`, "s"));
   expect(existsSync(join(cwd, "new-cluster"))).toBe(false);
 

@@ -39,7 +39,10 @@ test("IP addresses, localhost, and every name in the options are accepted on all
     gateway: { allowedHosts: ["listed.example"] },
     console: { hosts: ["ops.example"] },
   });
-  for (const path of ["/version", "/console/"]) {
+  for (const [path, served] of [
+    ["/version", 200],
+    ["/console", 302],
+  ] as const) {
     for (const host of [
       "192.0.2.1:9",
       "[::1]",
@@ -50,7 +53,7 @@ test("IP addresses, localhost, and every name in the options are accepted on all
       "listed.example",
       "ops.example",
     ])
-      expect(await statusOf(single, path, host), host).toBe(200);
+      expect(await statusOf(single, path, host), host).toBe(served);
     for (const host of ["localhost.example", "notlocalhost", "127.0.0.1.example", "x.a.example"])
       expect(await statusOf(single, path, host), host).toBe(421);
   }

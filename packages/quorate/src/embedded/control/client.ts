@@ -154,7 +154,7 @@ export class ControlClient {
     this.ownerOptions = report.options;
     if (report.status !== null) this.#onStarted(report.status);
     if (report.failure !== null) this.#onFailed(report.failure);
-    if (report.readiness.ready) this.#onReady();
+    if (report.readiness.ready || report.isOnlyPortClosed === true) this.#onReady();
   }
 }
 

@@ -30,6 +30,8 @@ export interface Report {
   /** Null until the node has started. */
   readonly status: NodeStatus | null;
   readonly readiness: Readiness;
+  /** The member is unready only because its client port is closed, which does not affect the store's own calls. */
+  readonly isOnlyPortClosed?: boolean;
   readonly clientAddress: string | null;
   readonly failure: string | null;
   /** Of the owner's member options. */

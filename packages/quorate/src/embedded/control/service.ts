@@ -2,6 +2,7 @@
 
 import type { NodeEvent } from "@quorate/raft";
 import { ControlCall, callNode, WITHOUT_COMMITS } from "@quorate/raft/internal";
+import { PORT_CLOSED_REASON } from "../../api/auth/closed-port.js";
 import { invalid } from "../../client/index.js";
 import type { QuorateServer, Routes, StreamCall, StreamListener } from "../../server/index.js";
 import { clientAddressOf, metricsOf, notStartedError } from "../member.js";
@@ -112,10 +113,12 @@ class ControlService {
 
   #report(): Report {
     this.#sequence += 1;
+    const readiness = this.#server.readiness();
     return {
       sequence: this.#sequence,
       status: this.#hasStarted ? this.#server.node.status() : null,
-      readiness: this.#server.readiness(),
+      readiness,
+      isOnlyPortClosed: readiness.reason === PORT_CLOSED_REASON,
       clientAddress: clientAddressOf(this.#server),
       failure: this.#failure,
       options: this.#options,

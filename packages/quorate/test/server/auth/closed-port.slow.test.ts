@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { CertificateFolder, CLI, hasNamespaces, Processes, PUBLIC_HOSTS, QUORATE_BUNDLE } from "@quorate/test-support";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { PORT_CLOSED, PORT_CLOSED_REASON } from "../../../src/api/auth/closed-port.js";
-import { connect, type ServerOptions } from "../../../src/index.js";
+import { connect, type StoreOptions } from "../../../src/index.js";
 import { Election } from "../../../src/protocol/gen/election_pb.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
 import { Lease } from "../../../src/protocol/gen/lease_pb.js";
@@ -20,23 +20,24 @@ const [PUBLIC_IP] = PUBLIC_HOSTS;
 const CLOSED = PORT_CLOSED.message;
 const key = bytes("key");
 const PROGRAM = `
-const quorate = await import(process.argv[1]);
-const member = await quorate[process.argv[2]](JSON.parse(process.argv[3]));
-await member.ready;
-await member.put?.("key", "in process");
-console.log(JSON.stringify(member.readiness()));
-process.stdin.resume();
+import(process.argv[1]).then(async (quorate) => {
+  const member = await quorate[process.argv[2]](JSON.parse(process.argv[3]));
+  await member.ready;
+  await member.put?.("key", "in process");
+  console.log(JSON.stringify(member.readiness()));
+  process.stdin.resume();
+});
 `;
 
 let processes: Processes;
 let namespace: Namespace;
 
 /** Resolves with its readiness once it has a leader. */
-async function open(call: "openServer" | "openStore", more: Partial<ServerOptions>) {
+async function open(call: "openServer" | "openStore", more: Partial<StoreOptions>) {
   const directory = processes.folder();
   const common = { name: "a", cluster: "a=127.0.0.1:2380", directory, advertiseClient: "https://a.test:2379", auth: FAST };
   const options = JSON.stringify({ ...common, electionTimeoutMs: 200, segmentBytes: 1024 * 1024, ...more });
-  const child = namespace.node(call, ["--input-type=module", "-e", PROGRAM, QUORATE_BUNDLE, call, options]);
+  const child = namespace.node(call, ["-e", PROGRAM, QUORATE_BUNDLE, call, options]);
   const readiness: unknown = JSON.parse(await child.waitForLine(() => true, "its readiness"));
   return { child, directory, readiness };
 }
@@ -118,6 +119,15 @@ describe.runIf(hasNamespaces())("in a network namespace", () => {
     // One warning at startup, and one when the port has closed again.
     await expect.poll(() => child.errors.split(PORT_CLOSED_REASON).length - 1).toBe(2);
   });
+
+  test.each([{ thread: true }, { shared: true }])(
+    "a store with %o opens and works while its port is closed",
+    async (placement) => {
+      const { directory, readiness } = await open("openStore", { ...placement, listenClient: `${PUBLIC_IP}:2379` });
+      expect(readiness).toEqual({ ready: false, reason: PORT_CLOSED_REASON });
+      expect(await quorate(`get key --data ${directory}`)).toBe("0 key\nin process");
+    },
+  );
 
   test("three servers refuse clients at once, and all open when one is set up through its directory", async () => {
     const folder = processes.folder();
