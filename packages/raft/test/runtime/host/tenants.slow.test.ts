@@ -1,5 +1,5 @@
 /** Groups that run on some hosts: every host can say where, and a host without a replica never poses as one. */
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import type { RaftHost, RaftNode } from "../../../src/index.js";
 import { submitTransfer } from "../../../src/runtime/group/requests.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
@@ -300,19 +300,14 @@ describe("a group that is created during a deploy", () => {
     expect(nodeOn("a").status().warnings).toEqual([expect.stringContaining("heldInitial")]);
   });
 
-  test("ignores heldInitial while the state is unversioned, because its log is replayed from initial", () => {
-    const warned = vi.spyOn(process, "emitWarning").mockReturnValue();
-    onTestFinished(() => warned.mockRestore());
-    expect(define({ holdAtVersion: 0, heldInitial: { count: 7 } })().state).toEqual({ count: 0 });
-    expect(warned).toHaveBeenCalledOnce();
+  test("refuses heldInitial without a hold, or while the state is unversioned and its log is replayed from initial", () => {
+    for (const holdAtVersion of [undefined, 0])
+      expect(() => define({ ...second, holdAtVersion, heldInitial: { count: 7 } })).toThrow("heldInitial has no effect");
   });
 
   test("causes a warning on a canary without a hold", () => {
     const { fleet, deploy, seen } = start("abc", 0);
-    const warned = vi.spyOn(process, "emitWarning").mockReturnValue();
-    onTestFinished(() => warned.mockRestore());
-    deploy("a", { ...second, heldInitial: { count: 0 } });
-    expect(warned).toHaveBeenCalledWith(expect.stringContaining("ignores heldInitial"), "QuorateWarning");
+    deploy("a", second);
     for (const name of "xyz") fleet.create("a", name);
     fleet.run(2000);
     expect(seen.warnings).toContainEqual(expect.stringContaining("deploy with holdAtVersion and heldInitial"));
