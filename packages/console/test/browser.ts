@@ -13,14 +13,19 @@ export const chromiumMissing = executablePath === undefined;
 if (chromiumMissing)
   console.warn("Chromium was not found, so the browser tests are skipped. Install it, or set CHROMIUM to its path.");
 
+/** A name that the browser resolves to loopback, as it would after DNS rebinding. */
+export const REBOUND_HOST = "rebound.test";
+
+const ARGS = ["--disable-gpu", "--no-proxy-server", `--host-resolver-rules=MAP ${REBOUND_HOST} 127.0.0.1`];
+
 /** Playwright disables the back/forward cache by default, unlike the browsers that people use. */
 export function launchChromium({ cachesPages = false } = {}): Promise<Browser> {
   if (executablePath === undefined) throw new Error("Chromium was not found: install it, or set CHROMIUM to its path");
-  if (!cachesPages) return chromium.launch({ executablePath, args: ["--disable-gpu"] });
+  if (!cachesPages) return chromium.launch({ executablePath, args: ARGS });
   // The headless shell has a switch of its own.
   return chromium.launch({
     executablePath,
-    args: ["--disable-gpu", "--enable-bfcache"],
+    args: [...ARGS, "--enable-bfcache"],
     ignoreDefaultArgs: ["--disable-back-forward-cache"],
   });
 }

@@ -9,7 +9,14 @@ import { CLI, freePort } from "@quorate/test-support";
 import type { Browser, Page } from "playwright-core";
 import { openStore, type StoreOptions } from "quorate";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { accessibilityViolations, chromiumMissing, launchChromium, openPage, type PageOptions } from "../browser.js";
+import {
+  accessibilityViolations,
+  chromiumMissing,
+  launchChromium,
+  openPage,
+  type PageOptions,
+  REBOUND_HOST,
+} from "../browser.js";
 import { cluster, down, member } from "./states.js";
 
 const MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>';
@@ -226,8 +233,7 @@ describe.skipIf(chromiumMissing)("the console", () => {
       return (await Promise.allSettled(attempts)).map(({ status }) => status);
     }, `http://127.0.0.1:${port}/console/api/put`);
     expect([outcomes[1], await store.get("k")]).toEqual(["rejected", undefined]);
-    // Chromium resolves every name below localhost to the loopback address, as DNS rebinding would.
-    expect((await page.goto(`http://rebound.localhost:${port}/console/`))?.status()).toBe(403);
+    expect((await page.goto(`http://${REBOUND_HOST}:${port}/console/`))?.status()).toBe(421);
   });
 
   test("fits 64 members with long names, and shows failed requests", async () => {
