@@ -176,5 +176,6 @@ function snapshotOf<Options>(options: Options): Options {
   if (!isRecord(options)) return options;
   if (Object.getPrototypeOf(options) === Object.prototype) return { ...options };
   // An inherited option may be a getter of a configuration class, which must run on the original object.
-  return Object.setPrototypeOf({ ...options }, new Proxy(options, { get: (original, name) => Reflect.get(original, name) }));
+  const inherited = new Proxy(options, { get: (original, name) => Reflect.get(original, name) });
+  return Object.setPrototypeOf({ ...options }, inherited) as Options;
 }

@@ -8,7 +8,6 @@ import { classicSnapshot } from "../../src/machine/classic/snapshot.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
 import { StateTree } from "../../src/machine/values/state-tree.js";
 import { describeCommand, encodeAcknowledgement } from "../../src/machine/versioned/entries.js";
-import { executorOf } from "../../src/runtime/api/executor.js";
 import { LocalLeader, localClient, replayed, restored } from "./local.js";
 
 afterEach(() => {
@@ -581,18 +580,11 @@ describe("definitions", () => {
     [{ version: 2, migration: {} }, "did you mean migrations?"],
     [{ version: 2, holdAtVersion: 3 }, "holdAtVersion is 3: it must be a whole number from 0 to 2"],
     [{ version: 1, limits: { events: 0 } }, "limits.events is 0"],
+    [{ version: "1.2.3" }, 'version is "1.2.3": it must be a whole number from 1 to 10000'],
+    [{ version: 0, holdAtVersion: 0 }, "version is 0: it must be a whole number from 1 to 10000"],
+    [{ migrations: {} }, "migrations has no effect without version"],
   ])("%o is refused", (options, message) => {
     expect(() => defineMachine({ initial: {}, commands, ...options })).toThrow(message);
-  });
-
-  test.each<[object, string]>([
-    [{ version: "1.2.3" }, 'ignores version ("1.2.3"), so the machine is not versioned'],
-    [{ version: 0, holdAtVersion: 0 }, "set version to a whole number from 1 to 10000"],
-    [{ migrations: {} }, "ignores migrations (an object), so the machine is not versioned"],
-  ])("%o, which earlier releases ignored, causes a warning and leaves the machine unversioned", (stray, message) => {
-    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    expect(executorOf(defineMachine({ initial: {}, commands, ...stray })())).toBeNull();
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining(message), "QuorateWarning");
   });
 
   test("a generic function can extend an unversioned definition, whose commands can call each other", async () => {
@@ -648,6 +640,6 @@ describe("definitions", () => {
       },
     });
     // @ts-expect-error A handler is missing.
-    expect(() => machine.handle(null, {}, { concurrency: 0 })).toThrow("concurrency is 0");
+    expect(() => machine.handle({ read() {} } as never, {}, { concurrency: 0 })).toThrow("concurrency is 0");
   });
 });
