@@ -2,8 +2,26 @@
 import { readFileSync } from "node:fs";
 import { parseAst } from "rolldown/parseAst";
 
-// biome-ignore lint/suspicious/noExplicitAny: a node of the syntax tree, whose fields depend on its type.
-type Syntax = any; // oxlint-disable-line typescript/no-explicit-any
+/** A node of the syntax tree. Which of these fields it has depends on its type. */
+interface Syntax {
+  readonly type: string;
+  readonly name: string;
+  readonly id: Syntax;
+  readonly key: Syntax;
+  readonly optional?: boolean;
+  readonly operator?: string;
+  readonly params?: Syntax[];
+  readonly value?: Syntax;
+  readonly body?: { readonly body: Syntax[] };
+  readonly members?: Syntax[];
+  readonly extends: Syntax[];
+  readonly types?: Syntax[];
+  readonly typeAnnotation?: Syntax;
+  readonly typeName?: Syntax;
+  readonly expression: Syntax;
+  readonly typeArguments?: Syntax;
+  readonly literal?: { readonly value: unknown };
+}
 
 export type Kind = "any" | "absent" | "string" | "number" | "boolean" | "function" | "list" | "options" | "other";
 
@@ -47,7 +65,9 @@ function declarationsIn(page: string): Syntax[] {
   const text = readFileSync(new URL(`../../../../docs/api/${page}.md`, import.meta.url), "utf8");
   // The last block of a section is its declaration, and the others are examples.
   const blocks = text.split(/^### /m).map((section) => [...section.matchAll(/^```ts\n(.*?)^```/gms)].at(-1)?.[1] ?? "");
-  return blocks.slice(1).flatMap((code) => parseAst(code.replaceAll(INTERNAL_FIELD, ""), { lang: "dts" }).body);
+  return blocks
+    .slice(1)
+    .flatMap((code) => parseAst(code.replaceAll(INTERNAL_FIELD, ""), { lang: "dts" }).body as unknown as Syntax[]);
 }
 
 export function callsOf(page: string): Call[] {
@@ -58,16 +78,16 @@ export function callsOf(page: string): Call[] {
     call.overloads.push(parameters.filter(({ type }) => type !== "RestElement").map((each) => parameterOf(page, each)));
   };
   for (const declaration of DECLARATIONS.get(page) ?? []) {
-    if (declaration.type === "TSDeclareFunction") add(page, declaration.id.name, declaration.params);
-    const parts = declaration.typeAnnotation?.types ?? [declaration.typeAnnotation];
-    for (const member of declaration.body?.body ?? parts.flatMap((part: Syntax) => part?.members ?? []))
-      if (member.key?.name !== "constructor" && (member.params ?? member.value?.params) !== undefined && member.key !== undefined)
-        add(`${page} ${declaration.id.name}`, member.key.name, member.params ?? member.value.params);
+    const { type, id, params = [], body, typeAnnotation: alias } = declaration;
+    if (type === "TSDeclareFunction") add(page, id.name, params);
+    for (const { key, value, params: own = value?.params } of body?.body ??
+      (alias?.types ?? [alias]).flatMap((part) => part?.members ?? []))
+      if (own !== undefined && key !== undefined && key.name !== "constructor") add(`${page} ${id.name}`, key.name, own);
   }
   return [...calls.values()].filter(({ overloads }) => overloads.some(({ length }) => length > 0));
 }
 
-function parameterOf(page: string, { name = "options", optional, typeAnnotation }: Syntax): Parameter {
+function parameterOf(page: string, { name = "options", optional, typeAnnotation }: Partial<Syntax>): Parameter {
   const shape = shapeOf(page, typeAnnotation?.typeAnnotation);
   return { name, isOptional: optional === true, shape: INSTANCES.has(name) ? { ...shape, fields: new Map() } : shape };
 }
@@ -81,12 +101,12 @@ function merged(shapes: readonly Shape[]): Shape {
   };
 }
 
-function shapeOf(page: string, type: Syntax): Shape {
+function shapeOf(page: string, type: Syntax | undefined): Shape {
   switch (type?.type) {
     case "TSUnionType":
-      return merged(type.types.map((each: Syntax) => shapeOf(page, each)));
+      return merged((type.types ?? []).map((each) => shapeOf(page, each)));
     case "TSIntersectionType": {
-      const parts: Shape[] = type.types.map((each: Syntax) => shapeOf(page, each));
+      const parts: Shape[] = (type.types ?? []).map((each) => shapeOf(page, each));
       const known = parts.filter(({ kinds }) => !kinds.has("any"));
       return merged(known.length > 0 ? known : parts);
     }
@@ -94,7 +114,7 @@ function shapeOf(page: string, type: Syntax): Shape {
     case "TSParenthesizedType":
       return type.operator === "keyof" ? only("other") : shapeOf(page, type.typeAnnotation);
     case "TSTypeLiteral":
-      return shapeOfMembers(page, type.members);
+      return shapeOfMembers(page, type.members ?? []);
     case "TSTypeReference":
     case "TSInterfaceHeritage":
       return shapeOfName(page, (type.typeName ?? type.expression).name, type.typeArguments?.params ?? []);
@@ -103,7 +123,7 @@ function shapeOf(page: string, type: Syntax): Shape {
     case undefined:
       return only("any");
     default:
-      return only(KEYWORDS[type.type] ?? "other");
+      return only(KEYWORDS[type?.type ?? ""] ?? "other");
   }
 }
 
@@ -112,7 +132,7 @@ function shapeOfMembers(page: string, members: Syntax[]): Shape {
   if (members.some(({ type }) => type === "TSCallSignatureDeclaration")) return only("function");
   if (members.some(({ type }) => type !== "TSPropertySignature")) return only("other");
   const fields = members.map(
-    ({ key, typeAnnotation }) => [key.name, () => shapeOf(page, typeAnnotation.typeAnnotation)] as const,
+    ({ key, typeAnnotation }) => [key.name, () => shapeOf(page, typeAnnotation?.typeAnnotation)] as const,
   );
   return { kinds: new Set(["options"]), fields: new Map(fields) };
 }
@@ -121,7 +141,7 @@ function shapeOfName(page: string, name: string, [first, keys]: Syntax[]): Shape
   if (name === "Partial" || name === "Readonly") return shapeOf(page, first);
   if (name === "Pick" || name === "Omit") {
     const { kinds, fields } = shapeOf(page, first);
-    const named = new Set((keys.types ?? [keys]).map(({ literal }: Syntax) => literal?.value));
+    const named = new Set((keys?.types ?? [keys]).map((key) => key?.literal?.value));
     return { kinds, fields: new Map([...fields].filter(([key]) => named.has(key) === (name === "Pick"))) };
   }
   if (["Uint8Array", "Date", "AbortSignal", "AsyncIterable", "Record"].includes(name)) return only("other");
@@ -130,8 +150,8 @@ function shapeOfName(page: string, name: string, [first, keys]: Syntax[]): Shape
     if (found?.type === "TSTypeAliasDeclaration") return shapeOf(each, found.typeAnnotation);
     if (found?.type === "ClassDeclaration") return only("other");
     if (found?.type !== "TSInterfaceDeclaration") continue;
-    const own = shapeOfMembers(each, found.body.body);
-    return own.kinds.has("options") ? merged([...found.extends.map((base: Syntax) => shapeOf(each, base)), own]) : own;
+    const own = shapeOfMembers(each, found.body?.body ?? []);
+    return own.kinds.has("options") ? merged([...found.extends.map((base) => shapeOf(each, base)), own]) : own;
   }
   // A type parameter.
   return only("any");

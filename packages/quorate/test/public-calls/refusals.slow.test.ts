@@ -61,7 +61,10 @@ function mistakesFor({ kinds, fields }: Shape, valid: unknown, name?: string, de
 async function errorOf({ target, within }: Subject, name: string, args: readonly unknown[], isValid = false): Promise<unknown> {
   const call = async (object: object): Promise<unknown> => {
     try {
-      const result: (AsyncGenerator & Partial<AsyncDisposable>) | undefined = await Reflect.get(object, name).apply(object, args);
+      const method = Reflect.get(object, name) as (
+        ...args: readonly unknown[]
+      ) => Promise<(AsyncGenerator & Partial<AsyncDisposable>) | undefined>;
+      const result = await method.call(object, ...args);
       if (typeof result?.next === "function") await (isValid ? result.return(undefined) : result.next());
       else await result?.[Symbol.asyncDispose]?.();
       return null;
@@ -75,7 +78,7 @@ async function errorOf({ target, within }: Subject, name: string, args: readonly
 function isRefusal(owner: string, error: unknown): error is Error {
   // The checker is independent of the library's errors.
   if (owner === "raft-check") return error instanceof Error;
-  const { code, outcome } = Object(error);
+  const { code, outcome } = Object(error) as Record<string, unknown>;
   return code === "invalidArgument" && outcome === "not-executed";
 }
 
@@ -119,7 +122,7 @@ describe.each(Object.entries(SUBJECTS))("%s", (owner, open) => {
       if (isRefusal(owner, error) && new RegExp(named).test(error.message)) messages.add(error.message);
       else
         problems.push(
-          `${inspect(value, { breakLength: 1000 })}, argument ${args.indexOf(value)}: ${String(error ?? "accepted")}`,
+          `${inspect(value, { breakLength: 1000 })}, argument ${args.indexOf(value)}: ${error === null ? "accepted" : (error as Error).message}`,
         );
     }
     expect(problems).toEqual([]);

@@ -92,7 +92,7 @@ async function ofStore(): Promise<Subject> {
   const leases = async (): Promise<unknown> => {
     const response = await fetch(`http://${store.clientAddress}/v3/lease/leases`, { method: "POST", body: "{}" });
     expect(response.status).toBe(200);
-    return Object(await response.json()).leases;
+    return ((await response.json()) as { leases?: unknown }).leases;
   };
   return {
     target: store,

@@ -61,7 +61,7 @@ export async function createTestCluster<Machine extends StateMachine>(
   stateMachine: (id: string) => Machine,
   options: TestClusterOptions = {},
 ): Promise<TestCluster<Machine>> {
-  const misplaced = OPTION_NAMES.find((name) => Object(options)[name] !== undefined);
+  const misplaced = OPTION_NAMES.find((name) => Reflect.get(Object(options) as object, name) !== undefined);
   if (misplaced !== undefined) throw invalid(`createTestCluster has no option ${misplaced}: pass it in nodeOptions`);
   checkOptionNames("createTestCluster", options, ["nodes", "seed", "now", "failOnError", "nodeOptions"]);
   await emptyContextReady;

@@ -11,7 +11,7 @@ import { contextsOf } from "../ports.js";
 import { promised, rejecting } from "./promised.js";
 
 /** `addLearners` is not public. It lets `quorate member replace --all-groups` replace a learner with a learner in one change. */
-type Replacement = Parameters<Membership["replace"]>[0] & { readonly addLearners?: readonly NewMember[] };
+type Replacement = Partial<Parameters<Membership["replace"]>[0]> & { readonly addLearners?: readonly NewMember[] };
 
 const MEMBERS = listOf(recordLike("{ name, address }"));
 const REPLACEMENT = { remove: listOf(STRING), add: MEMBERS, addLearners: MEMBERS };
