@@ -44,8 +44,12 @@ async function post(name: string, request: unknown, timeoutMs: number | null): P
 }
 
 export async function logIn(credentials: Credentials): Promise<void> {
+  const previous = session.credentials;
   const response = await send("login", credentials, CALL_TIMEOUT_MS, null);
-  setToken(((await response.json()) as Queries["login"][1]).token);
+  const { token } = (await response.json()) as Queries["login"][1];
+  // The user has logged out during a renewal. A stored token would survive the reload that follows.
+  if (session.credentials !== previous) return;
+  setToken(token);
   session.credentials = credentials;
 }
 

@@ -1,7 +1,7 @@
 /** After logging out, no page in the tab's history has a session. Run `npm run build` first. */
 import { join } from "node:path";
 import { freePorts, Processes } from "@quorate/test-support";
-import type { Page } from "playwright-core";
+import type { Page, Route } from "playwright-core";
 import { openStore } from "quorate";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { chromiumMissing, launchChromium } from "../browser.js";
@@ -96,6 +96,28 @@ describe.skipIf(chromiumMissing).each([true, false])("with cachesPages: %s, afte
     await goBack();
     await expectLoginForm(page);
     await page.reload();
+    await expectLoginForm(page);
+  });
+
+  test("a renewal of the token that completes before the reload starts no session", async () => {
+    const { page } = await start();
+    const waiting = new Map<string, (route: Route) => void>();
+    await page.route("**", (route) => {
+      const { pathname } = new URL(route.request().url());
+      const take = waiting.get(pathname);
+      waiting.delete(pathname);
+      return take === undefined ? route.continue() : take(route);
+    });
+    const hold = (path: string) => new Promise<Route>((resolve) => waiting.set(`/console/${path}`, resolve));
+    const [renewal, reload] = [hold("api/login"), hold("")];
+    await (await hold("api/cluster")).fulfill({ status: 401, body: "etcdserver: invalid auth token" });
+    const login = await renewal;
+    const loggedOut = logOut(page);
+    const document = await reload;
+    // The page repeats the rejected request once it has handled the response.
+    await Promise.all([hold("api/cluster"), login.continue()]);
+    await document.continue();
+    await loggedOut;
     await expectLoginForm(page);
   });
 
