@@ -134,6 +134,27 @@ test("a node without credentials refuses to add a remote member, and to start wi
   await (await open({ insecure: true })).close();
 });
 
+test.runIf(isLinux)(
+  "a node that joins a remote cluster needs credentials, and then listens on the external address",
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), "quorate-test-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const [port = 0, other] = await freePorts(2);
+    const stateMachine = defineMachine({ version: 1, initial: {}, commands: { nothing() {} } });
+    const options = {
+      name: "b",
+      peerAddress: `own.test:${port}`,
+      cluster: `a=remote.test:${other}`,
+      join: true,
+      directory,
+      stateMachine,
+    };
+    await expect(openRaftNode(options)).rejects.toThrow(/remote\.test.* cannot reach.*secret/);
+    await using _node = await openRaftNode({ ...options, secret: "0123456789abcdef".repeat(2) });
+    await expect.poll(() => acceptsExternally(port)).toBe(true);
+  },
+);
+
 test("aliases of localhost select loopback", () => {
   const names = ["localhost", "LOCALHOST.", "a.localhost", "localhost.localdomain", "ip6-localhost", "notlocalhost"];
   expect(names.filter((name) => isLoopbackByName(name, "::1"))).toEqual(["notlocalhost"]);

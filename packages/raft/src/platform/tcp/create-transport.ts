@@ -10,7 +10,8 @@ import { DEFAULT_SETTINGS, timeoutsFor } from "./options.js";
 import { sendProbe } from "./probe.js";
 import { TcpTransport } from "./transport.js";
 
-type TransportOptions = Pick<RaftNodeOptions, "listenAddress" | "electionTimeoutMs" | "tls" | "secret" | "insecure">;
+type TransportOptions = Pick<RaftNodeOptions, "listenAddress" | "electionTimeoutMs" | "tls" | "secret" | "insecure"> &
+  Partial<Pick<RaftNodeOptions, "cluster" | "join">>;
 
 /** `own` is the address at which peers reach the node. Throws a RaftError if an option is invalid. */
 export function createTransport(options: TransportOptions, own: string, clientCaFile?: string): TcpTransport {
@@ -22,6 +23,9 @@ export function createTransport(options: TransportOptions, own: string, clientCa
     ...timeoutsFor(options.electionTimeoutMs),
     insecure: options.insecure,
     clientCaFile,
+    ...(options.join === true && {
+      founders: options.cluster?.map(({ address }) => address).filter((address) => address !== own),
+    }),
     ...(options.listenAddress !== undefined && { listenAddress: options.listenAddress }),
     // These keep an undefined value, which `Exposure` tells from an absent one.
     ...("tls" in options && { tls: options.tls }),

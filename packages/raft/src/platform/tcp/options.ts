@@ -46,6 +46,8 @@ export interface TcpTransportOptions extends Partial<TcpSettings> {
   readonly listenAddress?: string;
   /** The CA file of the same member's client port. See tls/shared-ca.ts. */
   readonly clientCaFile?: string | undefined;
+  /** For a node that joins: the addresses of the initial members. */
+  readonly founders?: readonly string[] | undefined;
   /** The host that peers use to reach this node. If it is set, the node checks that its own certificate lists it. */
   readonly dialedHost?: string;
 }

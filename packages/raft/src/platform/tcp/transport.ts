@@ -40,6 +40,7 @@ export class TcpTransport implements Transport {
   readonly #listen: TcpTransportOptions["listen"];
   readonly #tls: PeerSecurity | null;
   readonly #exposure: Exposure;
+  readonly #founders: readonly string[];
   #stopWatchingTls: () => void = () => undefined;
   readonly #limiter = new WarningLimiter(() => performance.now());
   /** The peers to dial once the node is listening. */
@@ -63,6 +64,7 @@ export class TcpTransport implements Transport {
     this.#listen = options.listen;
     this.#tls = peerSecurityOf(options, options.dialedHost, options.clientCaFile);
     this.#exposure = new Exposure(options);
+    this.#founders = options.founders ?? [];
   }
 
   /** The listening port, or null before `listening` and after `close`. */
@@ -100,8 +102,10 @@ export class TcpTransport implements Transport {
     if (this.#tls !== null) this.#stopWatchingTls = this.#tls.watch((message) => context.warn(message, message));
     if (this.#tls?.isOptional === true) context.warn("optional TLS", OPTIONAL_TLS);
     this.#listener = new TcpListener(context, this.#listen);
-    const addresses = this.#wanted.map(({ address }) => address);
-    this.#listener.start(addresses, () => {
+    // A node that has not joined yet dials nobody, so only its options show where its peers are.
+    const callers = this.#wanted.length === 0 ? this.#founders : [];
+    this.#listener.start([...this.#wanted.map(({ address }) => address), ...callers], () => {
+      for (const address of callers) this.#listener?.expect(address);
       this.#dialing = context;
       handler.listening();
       this.#dialWanted();
