@@ -41,6 +41,28 @@ test.each<[string, string, object | undefined]>([
   );
 });
 
+test("the getters of a configuration class count as fields of TLS options", async () => {
+  class Tls {
+    readonly certFile = files.certFile;
+    readonly keyFile = files.keyFile;
+    readonly #ca: string | undefined;
+    constructor(ca?: string) {
+      this.#ca = ca;
+    }
+    get trustedCaFile(): string {
+      return this.#ca as string;
+    }
+  }
+  const options = { directory: join(folder.path, "getters"), listenClient: "127.0.0.1:0", thread: true };
+  const refusal = "trustedCaFile is present but has no value";
+  await expect(openStore({ ...options, clientTls: new Tls() })).rejects.toThrow(refusal);
+  expect(() => connect({ endpoints: "127.0.0.1:1", tls: new Tls() })).toThrow(refusal);
+
+  await using store = await openStore({ ...options, clientTls: new Tls(files.trustedCaFile) });
+  await using stranger = connect({ endpoints: store.clientAddress ?? "", tls: { trustedCaFile: files.trustedCaFile } });
+  await expect(stranger.get("key")).rejects.toMatchObject({ code: "refused" });
+});
+
 test("with one CA for both ports, a server refuses a peer whose certificate states no usage", async () => {
   const [a, b] = await freePorts(2);
   const member = (name: string) => ({

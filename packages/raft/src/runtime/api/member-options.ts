@@ -7,6 +7,7 @@ import { checkOptionNames, conflictingOptions, invalidOption, shown } from "./gi
 import type { Founder, PeerTlsOptions } from "./node-options.js";
 import { checkedLater, readOptions } from "./option-rules.js";
 import { NEEDED } from "./options.js";
+import { withOwnFields } from "./unset-security.js";
 
 /** The options for the peer port, under the names that `openServer` and `openStore` use too. */
 export interface PeerOptions {
@@ -51,8 +52,9 @@ export function parseCluster(text: string): readonly Founder[] {
   });
 }
 
+const TLS_OPTIONS = ["tls", "peerTls", "clientTls"];
 /** Null must not turn a security option off, so it reaches that option's own check. For `autoCompaction`, it is a value. */
-const KEEPS_NULL = new Set(["secret", "tls", "peerTls", "clientTls", "autoCompaction"]);
+const KEEPS_NULL = new Set(["secret", ...TLS_OPTIONS, "autoCompaction"]);
 
 /**
  * Returns the options of `call` as a plain object, which includes those that `given` inherits, such as the getters of a
@@ -65,7 +67,9 @@ export function readMemberOptions<Options extends object>(
   needed: string,
 ): Options {
   checkOptionNames(call, given, names, needed);
-  const read = Object.entries(readOptions(call, checkedLater(names), given));
+  const read = Object.entries(readOptions(call, checkedLater(names), given)).map(
+    ([name, value]) => [name, TLS_OPTIONS.includes(name) ? withOwnFields(value) : value] as const,
+  );
   const options = Object.fromEntries(read.filter(([name, value]) => value !== null || KEEPS_NULL.has(name))) as Options;
   // These determine the cluster ID, and 0.13.0 read them only in some cases if they were inherited.
   const identity = ["clusterToken", "leases", ...(Reflect.get(options, "leases") === true ? ["electionTimeoutMs"] : [])];
@@ -93,7 +97,8 @@ export function resolveAliases<Options>(
     const value = options[common];
     delete options[common];
     if (options[original] === undefined) options[original] = value;
-    else if (value !== undefined && value !== options[original]) throw conflictingOptions(common, original, "remove one of them");
+    else if (value !== undefined && Reflect.get(given, common) !== Reflect.get(given, original))
+      throw conflictingOptions(common, original, "remove one of them");
   }
   if (typeof options["cluster"] === "string") options["cluster"] = parseCluster(options["cluster"]);
   const rename = (option: string): string => {

@@ -9,6 +9,26 @@ import { invalidOption } from "./given-options.js";
 /** The fields that only relax a check, so that an undefined one is the stricter choice. */
 const RELAXING = ["optional", "allowsUnfitCertificate"];
 
+/** The fields of TLS options and of their policy. */
+const TLS_FIELDS = [
+  "certFile",
+  "keyFile",
+  "trustedCaFile",
+  "policy",
+  "minVersion",
+  "maxVersion",
+  "ciphers",
+  "judge",
+  ...RELAXING,
+];
+
+/** Returns TLS options as a plain object. A spread or a message to a thread would drop the getters of a configuration class. */
+export function withOwnFields(tls: unknown): unknown {
+  if (!isRecord(tls)) return tls;
+  const fields = [...Object.keys(tls), ...TLS_FIELDS.filter((field) => field in tls)];
+  return Object.fromEntries(fields.map((field) => [field, field === "policy" ? withOwnFields(tls[field]) : tls[field]]));
+}
+
 /** Whether the option is present, but undefined. */
 export function isUnset(options: object, option: string): boolean {
   return option in options && Reflect.get(options, option) === undefined;
@@ -23,7 +43,7 @@ export function unsetOption(option: string): RaftError {
 /** Throws if TLS options, or their policy, have an undefined field. `option` is their path. */
 export function refuseUnsetFields(option: string, tls: unknown): void {
   if (!isRecord(tls)) return;
-  const unset = Object.keys(tls).find((field) => tls[field] === undefined && !RELAXING.includes(field));
+  const unset = [...Object.keys(tls), ...TLS_FIELDS].find((field) => isUnset(tls, field) && !RELAXING.includes(field));
   if (unset !== undefined) throw unsetOption(`${option}.${unset}`);
   refuseUnsetFields(`${option}.policy`, tls["policy"]);
 }
