@@ -291,7 +291,7 @@ describe("security options of serve", () => {
     expect(await quorate(["serve"], { ...BASE, ...variables })).toMatchObject({ code: 0, text: "" });
   });
 
-  it.each(["SECRTE", "SHARED_SECRET", "TRUSTED_CA", "TLS_CERT_FILE", "PEER_CA_FILE", "PEER_CERTFILE"])(
+  it.each(["SECRTE", "SHARED_SECRET", "TRUSTED_CA", "TRUSTED_CA_PATH", "TLS_CERT_FILE", "PEER_CA_FILE", "PEER_CERTFILE"])(
     "refuses the near miss QUORATE_%s",
     async (name) => {
       const { code, text } = await quorate(["serve"], { ...BASE, [`QUORATE_${name}`]: SECRET });

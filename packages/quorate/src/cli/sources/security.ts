@@ -15,6 +15,8 @@ const CLIENT_FLAGS = ["cert-file", "key-file", "trusted-ca-file", "client-cert-a
 const PEER_FLAGS = ["secret", "secret-file", "peer-auto-tls", ...CLIENT_FLAGS.map((flag) => `peer-${flag}`)];
 /** With more, unrelated names such as QUORATE_SOCKET and QUORATE_LOG_FILE would be refused. */
 const TYPOS_PER_LETTER = 0.25;
+/** A name with one of these words is not unrelated, so that limit does not apply. */
+const SECURITY_WORD = /_(CA|CERT|TLS|SECRET)(_|$)/i;
 
 /** An empty security option counts as absent only if its port is on loopback, and has no other security option. */
 export function refuseEmptySecurity(values: Values, empty: readonly Given[]): void {
@@ -29,7 +31,7 @@ export function refuseEmptySecurity(values: Values, empty: readonly Given[]): vo
 
 /** Returns the security option that an unknown variable resembles more than any other in `names`, unless that option is set. */
 export function misspelledSecurity(values: Values, variable: string, names: readonly string[]): string | undefined {
-  const meant = meantBy(variable, names, TYPOS_PER_LETTER) ?? "";
+  const meant = meantBy(variable, names, SECURITY_WORD.test(variable) ? undefined : TYPOS_PER_LETTER) ?? "";
   return [...CLIENT_FLAGS, ...PEER_FLAGS].includes(meant) && values[attributeOf(meant)] === undefined ? meant : undefined;
 }
 
