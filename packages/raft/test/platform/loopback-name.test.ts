@@ -145,11 +145,11 @@ test.runIf(isLinux)(
       name: "b",
       peerAddress: `own.test:${port}`,
       cluster: `a=remote.test:${other}`,
-      join: true,
       directory,
       stateMachine,
     };
-    await expect(openRaftNode(options)).rejects.toThrow(/remote\.test.* cannot reach.*secret/);
+    for (const join of [{}, { join: true }])
+      await expect(openRaftNode({ ...options, ...join })).rejects.toThrow(/remote\.test.* cannot reach.*secret/);
     await using _node = await openRaftNode({ ...options, secret: "0123456789abcdef".repeat(2) });
     await expect.poll(() => acceptsExternally(port)).toBe(true);
   },

@@ -11,7 +11,7 @@ import { sendProbe } from "./probe.js";
 import { TcpTransport } from "./transport.js";
 
 type TransportOptions = Pick<RaftNodeOptions, "listenAddress" | "electionTimeoutMs" | "tls" | "secret" | "insecure"> &
-  Partial<Pick<RaftNodeOptions, "cluster" | "join">>;
+  Partial<Pick<RaftNodeOptions, "id" | "cluster" | "join">>;
 
 /** `own` is the address at which peers reach the node. Throws a RaftError if an option is invalid. */
 export function createTransport(options: TransportOptions, own: string, clientCaFile?: string): TcpTransport {
@@ -23,7 +23,7 @@ export function createTransport(options: TransportOptions, own: string, clientCa
     ...timeoutsFor(options.electionTimeoutMs),
     insecure: options.insecure,
     clientCaFile,
-    ...(options.join === true && {
+    ...((options.join ?? !options.cluster?.some(({ name }) => name === options.id)) && {
       founders: options.cluster?.map(({ address }) => address).filter((address) => address !== own),
     }),
     ...(options.listenAddress !== undefined && { listenAddress: options.listenAddress }),

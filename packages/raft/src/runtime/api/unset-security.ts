@@ -1,6 +1,6 @@
 /**
  * A security option that is present but has no value usually comes from an unset variable, and must not turn protection off. It
- * counts as absent only if its port is closed, or is on loopback and has no other security option.
+ * counts as absent only if the member has no such port, or if the port is on loopback and has no other security option.
  */
 import { isRecord } from "../../core/option-names.js";
 import type { RaftError } from "./errors.js";
