@@ -65,36 +65,37 @@ describe.skipIf(chromiumMissing).each([true, false])("with cachesPages: %s, afte
     );
     await page.goto(`${cluster.urlOfA}/#keys?prefix=secret/`);
     await logIn(page);
-    /** A restored page fires no load event, so this waits for the one of its reload. */
-    const goBack = async (): Promise<void> => {
-      await Promise.all([page.waitForEvent("load"), page.evaluate(() => history.back())]);
-      expect(page.url()).toBe(`${cluster.urlOfA}/#keys?prefix=secret/`);
+    /** `page.goBack` waits for a load event, which a restored page does not fire. */
+    const goBackToLoginForm = async (): Promise<void> => {
+      const protocol = await page.context().newCDPSession(page);
+      const { entries, currentIndex } = await protocol.send("Page.getNavigationHistory");
+      await protocol.send("Page.navigateToHistoryEntry", { entryId: entries[currentIndex - 1]?.id ?? 0 });
+      await expect.poll(() => page.url()).toBe(`${cluster.urlOfA}/#keys?prefix=secret/`);
+      await expectLoginForm(page);
       expect(await page.evaluate(() => sessionStorage.getItem("restored") !== null), "came from the cache").toBe(cachesPages);
     };
-    return { ...cluster, page, goBack };
+    return { ...cluster, page, goBackToLoginForm };
   }
 
   test("Back shows the login form", async () => {
-    const { page, urlOfA, goBack } = await start();
+    const { page, urlOfA, goBackToLoginForm } = await start();
     await page.reload();
     await page.getByText("secret/plan").first().waitFor();
     await page.goto(`${urlOfA}/?again#keys?prefix=secret/`);
     await logIn(page);
     await logOut(page);
-    await goBack();
-    await expectLoginForm(page);
+    await goBackToLoginForm();
   });
 
   test("a member that the console has moved away from shows the login form, even after a reload", async () => {
-    const { page, a, restartA, goBack } = await start();
+    const { page, a, restartA, goBackToLoginForm } = await start();
     await expect.poll(() => page.getByText("Served by a").count()).toBe(1);
     await a.close();
     await page.getByRole("link", { name: "Continue on b" }).click();
     await logIn(page);
     await restartA();
     await logOut(page);
-    await goBack();
-    await expectLoginForm(page);
+    await goBackToLoginForm();
     await page.reload();
     await expectLoginForm(page);
   });

@@ -231,7 +231,7 @@ test("at the session limit, clients write without a session", async () => {
 test.each([
   ["no calls", [], /at least one call/],
   ["an unknown method", [{ sequence: 1, method: 99 }], /cannot carry method 99/],
-  ["no sequence number", [{ sequence: 0, method: 1 }], /positive integers/],
+  ["no sequence number", [{ sequence: 0, method: 1 }], /sequence is 0/],
   ["too many calls", Array.from({ length: 257 }, () => ({ sequence: 1, method: 1 })), /more than 256 calls/],
 ])("a write with %s is rejected", async (_, calls, message) => {
   const { direct, store } = await setUp();
