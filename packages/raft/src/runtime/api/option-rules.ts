@@ -56,9 +56,10 @@ export function readOptions<Options extends object>(
 /** Nearly every call ends here, so this visits only the options that are set. */
 function isValidLiteral(rules: OptionRules, given: object): boolean {
   if (Object.getPrototypeOf(given) !== Object.prototype) return false;
-  for (const name of Object.getOwnPropertyNames(given)) {
+  for (const name in given) {
     const value = (given as Record<string, unknown>)[name];
-    if (value !== undefined && !(Object.hasOwn(rules, name) && rules[name]?.accepts(value))) return false;
+    // A name such as `constructor` finds something that is not a rule.
+    if (value !== undefined && rules[name]?.accepts?.(value) !== true) return false;
   }
   return true;
 }

@@ -107,7 +107,14 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
   const api: RaftNode<Machine> = {
     propose: rejecting(propose),
     openSession: rejecting(openSession),
-    read: rejecting((query, options) => read(node, query, options)),
+    // A read takes about a microsecond, so the argument array of `rejecting` would be measurable.
+    read(query, options) {
+      try {
+        return read(node, query, options);
+      } catch (error) {
+        return Promise.reject(error);
+      }
+    },
     membership: membershipApi(node, changeMembers),
     transferLeadership: rejecting(transferLeadership),
     stepDown: () => node.stepDown(),
