@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import timers from "node:timers";
 import { freePorts } from "@quorate/test-support";
 import { afterEach, expect, test, vi } from "vitest";
 import { defineMachine, openRaftHost, openRaftNode, openReplica } from "../../src/index.js";
@@ -50,14 +51,20 @@ test.each([...FAKED.map((each) => [[each]]), [[...FAKED]]])(
   },
 );
 
-test("a clock that was faked before it could be saved fails the calls, with a remedy", async () => {
-  const calls = (["setImmediate", "setTimer"] as const).map(async (method) => {
-    const wrapPorts = (ports: Ports): Ports => ({ ...ports, clock: { ...ports.clock, [method]: () => ({}) } });
+test("timers that were faked before the import fail the calls with a remedy, unlike a test's own clock that stands still", async () => {
+  const wrapPorts = (ports: Ports): Ports => ({ ...ports, clock: { ...ports.clock, setTimer: () => ({}) as never } });
+  const paused = await openRaftNode(await newOptions(), { wrapPorts });
+  for (const method of ["setImmediate", "setTimeout"] as const) {
+    const real = timers[method];
+    Object.assign(timers, { [method]: () => ({}) });
+    vi.resetModules();
+    const library = await import("../../src/index.js").finally(() => Object.assign(timers, { [method]: real }));
     const options = await newOptions();
     const cluster = [...options.cluster, { name: "b", address: `127.0.0.1:${(await freePorts(1))[0]}` }];
-    const node = await openRaftNode({ ...options, cluster }, { wrapPorts });
+    const node = await library.openRaftNode({ ...options, cluster });
     await expect(counter.client(node).add()).rejects.toThrow(/the timers are faked.*createTestMachine/);
     void node.close();
-  });
-  await Promise.all(calls);
+  }
+  expect(paused.status().failure).toBeNull();
+  await paused.close({ handOver: false });
 });

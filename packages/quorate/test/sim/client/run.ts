@@ -1,5 +1,7 @@
 /** One run: three members and up to three applications, a storm of faults, a calm phase, and a shutdown. */
+
 import { createHash } from "node:crypto";
+import { emptyContextReady } from "@quorate/raft/internal";
 import { App, type AppHost, type Habits } from "./app.js";
 import { Billing } from "./billing.js";
 import { type Backup, Cluster } from "./cluster.js";
@@ -39,6 +41,8 @@ export interface Report {
 }
 
 export async function simulateClients(seed: number): Promise<Report> {
+  // Opening a member would otherwise wait for it in real time, while the virtual time moves on.
+  await emptyContextReady;
   const world = new World(seed);
   const onError = (error: unknown): void => {
     world.require(false, `unhandled error: ${(error as Error).stack}`);

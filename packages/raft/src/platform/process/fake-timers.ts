@@ -50,9 +50,15 @@ export async function timersStayFrozen(
  * because the test may advance the timers afterwards.
  */
 export function failIfTimersAreFrozen(clock: Clock, node: { readonly hasStopped: boolean; fail(reason: string): void }): void {
-  const probes: Probe[] = [(callback) => clock.setImmediate(callback), (callback) => clock.setTimer(clock.now(), callback)];
+  // The node's clock may be a test's own. It may stand still, and its order of events must not depend on real time.
+  let waiting = 2;
+  clock.setImmediate(() => (waiting -= 1));
+  clock.setTimer(clock.now(), () => (waiting -= 1));
+  const probes: Probe[] = [(callback) => setImmediate(callback), (callback) => setTimeout(callback, 0)];
   const reason =
     'the timers are faked and do not advance: in a unit test, use createTestMachine or createTestCluster from "@quorate/raft/testing". ' +
     "Otherwise use real timers";
-  void timersStayFrozen(FROZEN_MS, probes, () => node.hasStopped).then((isFrozen) => isFrozen && node.fail(reason));
+  void timersStayFrozen(FROZEN_MS, probes, () => waiting === 0 || node.hasStopped).then(
+    (isFrozen) => isFrozen && node.fail(reason),
+  );
 }
