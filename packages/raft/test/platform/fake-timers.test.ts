@@ -51,7 +51,7 @@ test.each([...FAKED.map((each) => [[each]]), [[...FAKED]]])(
   },
 );
 
-test("timers that were faked before the import fail the calls with a remedy, unlike a test's own clock that stands still", async () => {
+test("timers that were faked before the import fail the calls with a remedy, unlike a test's own paused clock", async () => {
   const wrapPorts = (ports: Ports): Ports => ({ ...ports, clock: { ...ports.clock, setTimer: () => ({}) as never } });
   const paused = await openRaftNode(await newOptions(), { wrapPorts });
   for (const method of ["setImmediate", "setTimeout"] as const) {

@@ -50,7 +50,7 @@ export async function timersStayFrozen(
  * because the test may advance the timers afterwards.
  */
 export function failIfTimersAreFrozen(clock: Clock, node: { readonly hasStopped: boolean; fail(reason: string): void }): void {
-  // The node's clock may be a test's own. It may stand still, and its order of events must not depend on real time.
+  // The node's clock may be a test's own. It may be paused, and its order of events must not depend on real time.
   let waiting = 2;
   clock.setImmediate(() => (waiting -= 1));
   clock.setTimer(clock.now(), () => (waiting -= 1));
