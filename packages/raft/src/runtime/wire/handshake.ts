@@ -23,7 +23,7 @@ export interface VersionRange {
 }
 
 /** The newest version of the peer protocol that this release supports. Later releases may raise it. */
-export const PROTOCOL_VERSION: number = 14;
+export const PROTOCOL_VERSION: number = 15;
 /** The protocol versions that this build supports. */
 export const PROTOCOL_VERSIONS: VersionRange = { min: 14, max: PROTOCOL_VERSION };
 /** The remedy for a peer that is older than all of them. */

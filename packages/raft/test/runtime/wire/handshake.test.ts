@@ -171,7 +171,7 @@ describe("versions", () => {
   test("a caller that supports only newer versions gets a readable rejection, whatever its body", () => {
     expect(opening(envelope(1, 97, 99, Uint8Array.of(1, 2, 3)))).toEqual({
       ok: false,
-      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 14: upgrade this node first",
+      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 14 to 15: upgrade this node first",
     });
   });
 
@@ -180,7 +180,7 @@ describe("versions", () => {
       const request = encodeRepeat(envelopeOf(envelope(kind, min, max, Uint8Array.of(1, 2, 3))));
       return request && envelopeOf(request).versions;
     };
-    expect([repeated(5, 14), repeated(5, 99)]).toEqual(Array(2).fill({ min: 14, max: 14 }));
+    expect([repeated(5, 14), repeated(5, 99)]).toEqual([14, 15].map((version) => ({ min: version, max: version })));
     expect([repeated(5, 13), repeated(14, 14), repeated(14, 99), repeated(5, 14, 2)]).toEqual([null, null, null, null]);
   });
 
