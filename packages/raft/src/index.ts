@@ -53,7 +53,7 @@ export type { RetireOptions } from "./runtime/facade/placement-api.js";
 export type { CreateGroupOptions, LocateOptions, RaftHost, RaftHostOptions, RaftHostStatus } from "./runtime/facade/raft-host.js";
 export type { GroupRoute, RouteOptions } from "./runtime/facade/route.js";
 export type { BackupHead } from "./runtime/group/snapshots/backup-file.js";
-export type { GroupLocation } from "./runtime/host/location.js";
+export type { GroupLocation } from "./runtime/host/locating/location.js";
 export type { PlacementOptions } from "./runtime/host/placement/options.js";
 export type { PlacementStatus, RetirementProgress, StuckGroup } from "./runtime/host/placement/status.js";
 export {

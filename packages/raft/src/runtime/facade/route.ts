@@ -4,8 +4,8 @@ import type { ProposeOptions, ProposeResult } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import { readOption, STRING } from "../api/option-rules.js";
 import type { StateMachine } from "../api/state-machine.js";
-import type { GroupRecord } from "../host/group-files.js";
 import type { GroupHost } from "../host/group-host.js";
+import type { GroupRecord } from "../host/lifecycle/group-files.js";
 import type { CallRequest } from "../host/routing/call.js";
 import { promised, promisedInPlace, rejecting } from "./promised.js";
 

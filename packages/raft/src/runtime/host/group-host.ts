@@ -4,8 +4,8 @@
  * writes from a hundred groups therefore need one sync, and an idle group costs almost nothing (core/replication/quiescence.ts).
  *
  * Group 0, the *root*, always exists, and every host is a member of it. Its state machine is the list of the other groups
- * (group-list.ts), so creating or removing a group takes effect on all hosts. A host opens only the groups that it has a part in
- * (reconcile-rules.ts), so adding hosts adds capacity.
+ * (list/group-list.ts), so creating or removing a group takes effect on all hosts. A host opens only the groups that it has a part in
+ * (lifecycle/reconcile-rules.ts), so adding hosts adds capacity.
  *
  * This file only creates the host's parts, and connects them. docs/internals/architecture.md introduces the main ones, and their terms.
  */
@@ -25,32 +25,32 @@ import type { Directory } from "../process/data-directory.js";
 import { type HostParts, ProcessResources } from "../process/process-resources.js";
 import { perform, runTask, type Task, together } from "../task.js";
 import type { GroupReport, HostNote } from "../wire/notes.js";
-import { Capacity } from "./capacity.js";
-import { DescriptorReserve } from "./descriptor-reserve.js";
-import { type HoldWeakly, holdStrongly } from "./foreign-nodes.js";
-import { GroupCalls } from "./group-calls.js";
-import { GroupCensus } from "./group-census.js";
-import type { GroupRecord } from "./group-files.js";
-import { GroupList } from "./group-list.js";
-import { GroupLocator } from "./group-locator.js";
-import { GroupPhases } from "./group-phases.js";
-import { GroupRestorer } from "./group-restorer.js";
-import { GroupSurveys } from "./group-surveys.js";
-import { HostReadiness } from "./host-readiness.js";
-import { HostRemoval } from "./host-removal.js";
+import { HostRemoval } from "./departures/host-removal.js";
+import { GroupCensus } from "./health/group-census.js";
+import { HostReadiness } from "./health/host-readiness.js";
+import { HostWarnings } from "./health/host-warnings.js";
+import { LeaderBalancer } from "./health/leader-balancer.js";
+import { SilenceWatch } from "./health/silence-watch.js";
 import { type HostView, listOf, type Root } from "./host-view.js";
-import { HostWarnings } from "./host-warnings.js";
-import { LeaderBalancer } from "./leader-balancer.js";
-import { type HostedGroup, LocalGroups } from "./local-groups.js";
-import { knownGroup, locateByName } from "./locate-call.js";
-import type { GroupLocation } from "./location.js";
+import { DescriptorReserve } from "./lifecycle/descriptor-reserve.js";
+import { type HoldWeakly, holdStrongly } from "./lifecycle/foreign-nodes.js";
+import type { GroupRecord } from "./lifecycle/group-files.js";
+import { GroupPhases } from "./lifecycle/group-phases.js";
+import { type HostedGroup, LocalGroups } from "./lifecycle/local-groups.js";
+import { Reconciler } from "./lifecycle/reconciler.js";
+import { RemovalMarkers } from "./lifecycle/removal-markers.js";
+import { Capacity } from "./list/capacity.js";
+import { GroupCalls } from "./list/group-calls.js";
+import { GroupList } from "./list/group-list.js";
+import { GroupRestorer } from "./list/group-restorer.js";
+import { RemovalConfirmations } from "./list/removal-confirmations.js";
+import { GroupLocator } from "./locating/group-locator.js";
+import { GroupSurveys } from "./locating/group-surveys.js";
+import { knownGroup, locateByName } from "./locating/locate-call.js";
+import type { GroupLocation } from "./locating/location.js";
 import type { PlacementOptions } from "./placement/options.js";
 import { Placer } from "./placement/placer.js";
-import { Reconciler } from "./reconciler.js";
-import { RemovalConfirmations } from "./removal-confirmations.js";
-import { RemovalMarkers } from "./removal-markers.js";
 import { Routing } from "./routing/routing.js";
-import { SilenceWatch } from "./silence-watch.js";
 
 /** Groups open and close a few at a time, or the host would fall silent, and its peers would take it for dead. */
 const MAX_CONCURRENT = 128;

@@ -4,9 +4,9 @@ import type { Group } from "../group/group.js";
 import { memberName } from "../member-id.js";
 import { perform, type Task } from "../task.js";
 import type { GroupReport } from "../wire/notes.js";
-import type { GroupCensus } from "./group-census.js";
-import type { GroupRecord } from "./group-files.js";
-import type { GroupList } from "./group-list.js";
+import type { GroupCensus } from "./health/group-census.js";
+import type { GroupRecord } from "./lifecycle/group-files.js";
+import type { GroupList } from "./list/group-list.js";
 import type { Placement } from "./placement/placement.js";
 
 /** This host's replica of group 0, which holds the group list. Its members are the hosts of the cluster. */

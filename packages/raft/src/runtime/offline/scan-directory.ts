@@ -7,7 +7,7 @@ import type { SnapshotMetadata } from "../../core/output.js";
 import type { HardState, Index, LogPosition } from "../../core/types.js";
 import { positionIn, positionOf, verifyFile } from "../group/snapshots/snapshot-file.js";
 import { ON_DISK_MARKER } from "../group/snapshots/snapshot-store.js";
-import { readGroupFile } from "../host/group-files.js";
+import { readGroupFile } from "../host/lifecycle/group-files.js";
 import { type Degree, type Finding, worstOf } from "../log/finding.js";
 import { GROUP } from "../log/group-log.js";
 import { foreignOwner, type Owner } from "../log/owner-block.js";

@@ -1,4 +1,4 @@
-/** Where a data directory keeps each group's files. host/group-files.ts describes them. */
+/** Where a data directory keeps each group's files. host/lifecycle/group-files.ts describes them. */
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { GROUP } from "../log/group-log.js";
 import { listFolder } from "../log/read.js";

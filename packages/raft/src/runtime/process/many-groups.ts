@@ -7,7 +7,7 @@ import type { Echo, HostNote } from "../wire/notes.js";
 import type { RoutedNote } from "../wire/routed-notes.js";
 import type { DirectoryOptions, FindOthers } from "./data-directory.js";
 
-/** host/silence-watch.ts implements and describes it. */
+/** host/health/silence-watch.ts implements and describes it. */
 export interface PeerWatch {
   begin(): void;
   end(): void;

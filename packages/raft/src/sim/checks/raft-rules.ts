@@ -82,7 +82,7 @@ export class RaftRules {
   readonly #byId = new Map<MemberId, NodeView>();
   /**
    * In a cluster that was restored from a backup, the index of its first configuration. That is not a membership change: it is
-   * committed from the start, and the stand-in before it never votes (runtime/host/stand-in.ts).
+   * committed from the start, and the stand-in before it never votes (runtime/host/list/stand-in.ts).
    */
   restoredAt: Index = 0;
 

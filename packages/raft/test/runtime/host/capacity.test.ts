@@ -1,9 +1,9 @@
 /** When a new group is refused because the cluster or a host is full. */
 import { expect, test } from "vitest";
 import { notExecuted } from "../../../src/runtime/group/outcomes.js";
-import { Capacity } from "../../../src/runtime/host/capacity.js";
 import type { GroupHost } from "../../../src/runtime/host/group-host.js";
-import type { EndCreation } from "../../../src/runtime/host/pending-creations.js";
+import { Capacity } from "../../../src/runtime/host/list/capacity.js";
+import type { EndCreation } from "../../../src/runtime/host/list/pending-creations.js";
 import type { RaftError, StateMachine } from "../../../src/runtime/index.js";
 import { memberId } from "../../../src/runtime/member-id.js";
 import { Fleet } from "./fleet.js";

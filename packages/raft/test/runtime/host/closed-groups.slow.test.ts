@@ -2,8 +2,8 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { createHostApi } from "../../../src/runtime/facade/raft-host.js";
 import { submitChange, submitProposal, submitRead } from "../../../src/runtime/group/requests.js";
-import type { Survey } from "../../../src/runtime/host/group-surveys.js";
-import type { GroupLocation } from "../../../src/runtime/host/location.js";
+import type { Survey } from "../../../src/runtime/host/locating/group-surveys.js";
+import type { GroupLocation } from "../../../src/runtime/host/locating/location.js";
 import type { RaftError } from "../../../src/runtime/index.js";
 import { memberName } from "../../../src/runtime/member-id.js";
 import { perform } from "../../../src/runtime/task.js";

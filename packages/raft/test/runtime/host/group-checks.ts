@@ -1,6 +1,6 @@
 /** Puts one group of a simulated host under the checks of a single group: Raft's rules, the reference model and persistent state. */
 import type { Configuration, MemberId, Message, Output, Raft, RaftStart } from "../../../src/core/index.js";
-import { standInFor } from "../../../src/runtime/host/stand-in.js";
+import { standInFor } from "../../../src/runtime/host/list/stand-in.js";
 import type { NodeEvent } from "../../../src/runtime/index.js";
 import { PersistentStateChecker } from "../../../src/sim/checks/persistent-state-checker.js";
 import { RaftRules } from "../../../src/sim/checks/raft-rules.js";

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { logHost } from "../../../src/platform/log/logger.js";
 import { unknownOutcome } from "../../../src/runtime/group/outcomes.js";
 import { metricsOf } from "../../../src/runtime/group/status/metrics.js";
-import { judgeRemoval } from "../../../src/runtime/host/host-removal-verdict.js";
+import { judgeRemoval } from "../../../src/runtime/host/departures/host-removal-verdict.js";
 import { MAX_REPORTS } from "../../../src/runtime/wire/payload.js";
 import { Fleet } from "./fleet.js";
 import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";

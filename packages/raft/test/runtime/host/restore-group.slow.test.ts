@@ -10,7 +10,7 @@ import { submitChange } from "../../../src/runtime/group/requests.js";
 import { type ClientSession, openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
 import { relayCommand } from "../../../src/runtime/group/sessions/relay.js";
 import type { SavedState } from "../../../src/runtime/group/snapshots/backup-file.js";
-import { awaitsRestore } from "../../../src/runtime/host/stand-in.js";
+import { awaitsRestore } from "../../../src/runtime/host/list/stand-in.js";
 import { memberId } from "../../../src/runtime/member-id.js";
 import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";

@@ -76,7 +76,7 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
       caughtBy: { file: CLOSED, test: "elects no second leader" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-closer.ts", CLOSED, [
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/group-closer.ts", CLOSED, [
     {
       id: "CG11",
       title: "a host closes a group before its removal is committed",
@@ -99,7 +99,7 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
       caughtBy: { file: CLOSED, test: "only with placement" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-files.ts", CLOSED, [
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/group-files.ts", CLOSED, [
     {
       id: "CG15",
       title: "a group that was reopened still counts as closed after a restart",
@@ -109,7 +109,7 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
       caughtBy: { file: CLOSED, test: "any step of being added again" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/reconciler.ts", CLOSED, [
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/reconciler.ts", CLOSED, [
     {
       id: "CG16",
       title: "a request for a vote does not reopen a closed group",
@@ -118,7 +118,7 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
       caughtBy: { file: FAULTS, test: "added back as it learns of its removal" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-surveys.ts", CLOSED, [
+  ...bugsIn("packages/raft/src/runtime/host/locating/group-surveys.ts", CLOSED, [
     {
       id: "CG17",
       title: "a former member no longer reports where its group went",

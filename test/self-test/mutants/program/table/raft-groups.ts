@@ -125,7 +125,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "const bytes = encodeMessage(0, message);",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/reconcile-rules.ts", "runtime/host/group-files", [
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/reconcile-rules.ts", "runtime/host/group-files", [
     {
       id: "GR10",
       title: "a stale group list removes a newer group, along with its votes and its log",
@@ -154,7 +154,7 @@ export const GROUPS: readonly Mutant[] = [
       caughtBy: { file: "runtime/host/foreign-groups" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/reconciler.ts", "runtime/host/removal", [
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/reconciler.ts", "runtime/host/removal", [
     {
       id: "GR11",
       title: "startup discards the log of a group that is still listed, because its group file is missing",
@@ -175,7 +175,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-remover.ts", "runtime/host/removal", [
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/group-remover.ts", "runtime/host/removal", [
     {
       id: "RM04",
       title: "a host confirms a removal although the group's file remains",
@@ -183,7 +183,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/local-groups.ts", "runtime/host/removal", [
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/local-groups.ts", "runtime/host/removal", [
     {
       id: "RM05",
       title: "a removed group serves until its files are removed",
@@ -191,7 +191,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/removal-confirmations.ts", "runtime/host/removal", [
+  ...bugsIn("packages/raft/src/runtime/host/list/removal-confirmations.ts", "runtime/host/removal", [
     {
       id: "RM06",
       title: "a removal counts as confirmed by a host that has announced nothing",
@@ -215,7 +215,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-list.ts", "runtime/raft-host", [
+  ...bugsIn("packages/raft/src/runtime/host/list/group-list.ts", "runtime/raft-host", [
     {
       id: "GR12",
       title: "a recreated group reuses the number, and so the log, of a removed group",
@@ -257,7 +257,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "    for (const group of this.groups.keys()) if (group < 0 && !header.groups.has(group)) this.#forget(group);",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-files.ts", "runtime/host/group-files", [
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/group-files.ts", "runtime/host/group-files", [
     {
       id: "GR26",
       title: "a group resumes without syncing the directory entry of a group file that a killed process left behind",
@@ -310,7 +310,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "raft?.failed === true",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/fill-group.ts", "runtime/host/restore-group", [
+  ...bugsIn("packages/raft/src/runtime/host/list/fill-group.ts", "runtime/host/restore-group", [
     {
       id: "DR03",
       title: "a restored group keeps the backup's configurations",
@@ -318,7 +318,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: 'entry.type === "noop" ?',
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-reports.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/locating/group-reports.ts", "runtime/host/host-removal", [
     {
       id: "DR05",
       title: "a host's removal ignores the old half of a joint configuration",
@@ -326,7 +326,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "{ ...NO_CONFIGURATION, voters }",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/host-removal-verdict.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/departures/host-removal-verdict.ts", "runtime/host/host-removal", [
     {
       id: "DR06",
       title: "a host's removal counts voters that are gone",
@@ -356,7 +356,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "if (aheadOfLog(found, log) !== null && number < 0) throw",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/removal-markers.ts", "runtime/host/removal", [
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/removal-markers.ts", "runtime/host/removal", [
     {
       id: "GR42",
       title: "a removal replayed from a stale group list forgets a higher removal marker from before the restart",
@@ -379,7 +379,7 @@ export const GROUPS: readonly Mutant[] = [
       caughtBy: { file: "runtime/host/foreign-groups" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/stand-in.ts", "runtime/host/restore-group", [
+  ...bugsIn("packages/raft/src/runtime/host/list/stand-in.ts", "runtime/host/restore-group", [
     {
       id: "DR04",
       title: "any host without the data takes a restored group for unfinished, and removes it",
@@ -401,7 +401,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/host-warnings.ts", "runtime/host/descriptors", [
+  ...bugsIn("packages/raft/src/runtime/host/health/host-warnings.ts", "runtime/host/descriptors", [
     {
       id: "FD03",
       title: "a removed host advises deleting a group that waits for descriptors",
@@ -409,7 +409,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-starter.ts", "runtime/host/descriptors", [
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/group-starter.ts", "runtime/host/descriptors", [
     {
       id: "FD01",
       title: "a group that startup has refused is started again once there are enough descriptors",

@@ -31,7 +31,7 @@ export const PLACEMENT: readonly Mutant[] = [
       replace: "if (version < 0)",
     },
   ]),
-  ...bugsIn(`${RUNTIME}/host/group-list.ts`, RECORD, [
+  ...bugsIn(`${RUNTIME}/host/list/group-list.ts`, RECORD, [
     {
       id: "PM04",
       title: "a change of the placement overwrites one that its proposer has not seen",
@@ -66,7 +66,7 @@ export const PLACEMENT: readonly Mutant[] = [
       caughtBy: { file: MOVES, test: "older than its state" },
     },
   ]),
-  ...bugsIn(`${RUNTIME}/host/group-surveys.ts`, { file: RETIRE, test: "list is stale" }, [
+  ...bugsIn(`${RUNTIME}/host/locating/group-surveys.ts`, { file: RETIRE, test: "list is stale" }, [
     {
       id: "PM09",
       title: "a leader vouches for its groups before it has applied the retirement mark",
@@ -88,7 +88,7 @@ export const PLACEMENT: readonly Mutant[] = [
       replace: "(id) => target !== null",
     },
   ]),
-  ...bugsIn(`${RUNTIME}/host/placement/retirement-verdict.ts`, RULES, [
+  ...bugsIn(`${RUNTIME}/host/departures/retirement-verdict.ts`, RULES, [
     {
       id: "PM12",
       title: "a deposed leader vouches for its group",
@@ -110,7 +110,7 @@ export const PLACEMENT: readonly Mutant[] = [
       caughtBy: { file: RETIRE, test: "a leaderless group" },
     },
   ]),
-  ...bugsIn(`${RUNTIME}/host/placement/retirements.ts`, "sim/groups/random-placement", [
+  ...bugsIn(`${RUNTIME}/host/departures/retirements.ts`, "sim/groups/random-placement", [
     {
       id: "PM15",
       title: "a retiring host is removed before its groups have left",
@@ -126,7 +126,7 @@ export const PLACEMENT: readonly Mutant[] = [
       replace: "isUp(id) &&",
     },
   ]),
-  ...bugsIn(`${RUNTIME}/host/placement/retirement-verdict.ts`, { file: RETIRE, test: "a former member's report" }, [
+  ...bugsIn(`${RUNTIME}/host/departures/retirement-verdict.ts`, { file: RETIRE, test: "a former member's report" }, [
     {
       id: "PM17",
       title: "a retirement trusts a former member's report, and removes a group's only replica",
@@ -150,7 +150,7 @@ export const PLACEMENT: readonly Mutant[] = [
       replace: 'this.#root.state === "closed"',
     },
   ]),
-  ...bugsIn(`${RUNTIME}/host/placement/retirement-verdict.ts`, { file: RULES, test: "either half" }, [
+  ...bugsIn(`${RUNTIME}/host/departures/retirement-verdict.ts`, { file: RULES, test: "either half" }, [
     {
       id: "PM20",
       title: "a retirement overlooks that one half of a joint configuration can have continued alone",

@@ -50,7 +50,7 @@ export const RECOVERY: readonly Mutant[] = [
     },
   ]),
   ...bugsIn(
-    "packages/raft/src/runtime/host/fill-group.ts",
+    "packages/raft/src/runtime/host/list/fill-group.ts",
     { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
     [
       {
@@ -96,7 +96,7 @@ export const RECOVERY: readonly Mutant[] = [
     ],
   ),
   ...bugsIn(
-    "packages/raft/src/runtime/host/group-restorer.ts",
+    "packages/raft/src/runtime/host/list/group-restorer.ts",
     { file: "runtime/host/restore-group", test: "is refused while another one of the same name is in progress" },
     [
       {
@@ -254,7 +254,7 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "mayLease = true",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-surveys.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/locating/group-surveys.ts", "runtime/host/host-removal", [
     {
       id: "BK40",
       title: "a host's removal checks only the first page of another host's groups",
@@ -280,7 +280,7 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "if (partial.size === 0 || clock.now() >= deadline) return this.#end(run);",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/host-removal.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/departures/host-removal.ts", "runtime/host/host-removal", [
     {
       id: "BK38",
       title: "a host's removal counts a host that was removed during the check",
@@ -294,7 +294,7 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "abandon =",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/host-warnings.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/health/host-warnings.ts", "runtime/host/host-removal", [
     {
       id: "BK46",
       title: "a removed host advises deleting a group that it could not open",
@@ -398,7 +398,7 @@ export const RECOVERY: readonly Mutant[] = [
     ],
   ),
   ...bugsIn(
-    "packages/raft/src/runtime/host/reconcile-rules.ts",
+    "packages/raft/src/runtime/host/lifecycle/reconcile-rules.ts",
     { file: "runtime/host/removal", test: "keeps the folder of a listed" },
     [
       {
@@ -445,7 +445,7 @@ export const RECOVERY: readonly Mutant[] = [
     },
   ]),
   ...bugsIn(
-    "packages/raft/src/runtime/host/stand-in.ts",
+    "packages/raft/src/runtime/host/list/stand-in.ts",
     { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
     [
       {
@@ -470,7 +470,7 @@ export const RECOVERY: readonly Mutant[] = [
       },
     ],
   ),
-  ...bugsIn("packages/raft/src/runtime/host/group-reports.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/locating/group-reports.ts", "runtime/host/host-removal", [
     {
       id: "BK37",
       title: "a host's removal trusts the longest log instead of the latest",
@@ -490,7 +490,7 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "known.lastIndex - report.lastIndex",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/host-removal-verdict.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/departures/host-removal-verdict.ts", "runtime/host/host-removal", [
     {
       id: "BK36",
       title: "a host's removal counts voters whose group has failed",

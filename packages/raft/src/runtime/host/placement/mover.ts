@@ -14,8 +14,8 @@ import { submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import type { ProcessResources } from "../../process/process-resources.js";
 import { type Backoff, BackoffPolicy } from "../backoff.js";
-import { type Capacity, MAX_REPLICAS } from "../capacity.js";
 import { electionTimeouts, type HostView, hostsText, isHostDown, placementOf, revisionOf } from "../host-view.js";
+import { type Capacity, MAX_REPLICAS } from "../list/capacity.js";
 import { isSettled, type LeaderView, mayComplete, nextStep, type Step } from "./move-rules.js";
 import type { Unmoved } from "./status.js";
 

@@ -13,18 +13,18 @@ import { memberName } from "../../member-id.js";
 import type { ProcessResources } from "../../process/process-resources.js";
 import type { Task } from "../../task.js";
 import type { PlacementNote } from "../../wire/notes.js";
-import type { Capacity } from "../capacity.js";
-import { refused } from "../group-calls.js";
-import type { GroupSurveys } from "../group-surveys.js";
+import { RetireCalls, refusal } from "../departures/retire-calls.js";
+import { Retirements } from "../departures/retirements.js";
 import { electionTimeouts, type HostView, hostsOf, isHostDown, pause, placementOf, type Root } from "../host-view.js";
+import type { Capacity } from "../list/capacity.js";
+import { refused } from "../list/group-calls.js";
+import type { GroupSurveys } from "../locating/group-surveys.js";
 import { Announcements } from "./announcements.js";
 import { Mover } from "./mover.js";
 import type { PlacementOptions } from "./options.js";
 import { hostIn, type Placement, retiringIn, takesGroups, votersOf } from "./placement.js";
 import { provisionalPlacement } from "./record-rules.js";
 import { Registrar } from "./registrar.js";
-import { RetireCalls, refusal } from "./retire-calls.js";
-import { Retirements } from "./retirements.js";
 import { backlogOf, type PlacementStatus, placementStatusOf } from "./status.js";
 
 /** How many election timeouts a call waits for the list to record a cluster that has just started, or a host that has just joined. */

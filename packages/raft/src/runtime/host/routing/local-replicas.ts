@@ -12,8 +12,8 @@ import { groupRemoved, notExecuted, unexplained } from "../../group/outcomes.js"
 import type { Proposal, SettleProposal } from "../../group/proposals/proposal.js";
 import { acceptProposal, refuseProposal, submitQuery } from "../../group/requests.js";
 import type { RoutedRequest } from "../../wire/routed-notes.js";
-import type { GroupRecord } from "../group-files.js";
 import { electionTimeouts, type HostView, isRemoved, listOf } from "../host-view.js";
+import type { GroupRecord } from "../lifecycle/group-files.js";
 import { mayServe, PATIENCE_TIMEOUTS } from "./rules.js";
 
 /** Called once. With neither an error nor a result, the result of a held query has not changed. */

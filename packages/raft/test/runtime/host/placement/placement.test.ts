@@ -2,12 +2,12 @@
 import { describe, expect, test } from "vitest";
 import { type Configuration, NO_CONFIGURATION } from "../../../../src/core/membership/configuration.js";
 import { placeholderId } from "../../../../src/runtime/group/membership/membership.js";
-import { decodeOutcome, encodeCreate, encodePlacement, GroupList } from "../../../../src/runtime/host/group-list.js";
+import { decodeOutcome, encodeCreate, encodePlacement, GroupList } from "../../../../src/runtime/host/list/group-list.js";
+import { standInFor } from "../../../../src/runtime/host/list/stand-in.js";
 import { readPlacement } from "../../../../src/runtime/host/placement/options.js";
 import { type PlacedHost, type Placement, STAGES, votersOf } from "../../../../src/runtime/host/placement/placement.js";
 import { type Announced, mayMark, nextPlacement } from "../../../../src/runtime/host/placement/record-rules.js";
 import { backlogOf } from "../../../../src/runtime/host/placement/status.js";
-import { standInFor } from "../../../../src/runtime/host/stand-in.js";
 import type { CommittedEntry } from "../../../../src/runtime/index.js";
 import { memberId, memberName } from "../../../../src/runtime/member-id.js";
 import { decodePayload, encodeNote } from "../../../../src/runtime/wire/payload.js";

@@ -1,8 +1,8 @@
 /** Retiring hosts, alive and dead. */
 import { expect, test } from "vitest";
 import { submitChange } from "../../../../src/runtime/group/requests.js";
-import type { Survey } from "../../../../src/runtime/host/group-surveys.js";
 import { hostsOf, listOf, placementOf, revisionOf } from "../../../../src/runtime/host/host-view.js";
+import type { Survey } from "../../../../src/runtime/host/locating/group-surveys.js";
 import type { RetirementProgress } from "../../../../src/runtime/host/placement/status.js";
 import { CHANGE } from "../recovery-world.js";
 import { backupWith, namesOf, PlacedHosts } from "./placed-hosts.js";

@@ -1,0 +1,117 @@
+/**
+ * Keeps a host's groups sorted by their condition, so that its metrics, warnings and hooks need not visit every group. Each group
+ * reports after its turns, and when it stops.
+ */
+import { type Configuration, NO_CONFIGURATION } from "../../../core/membership/configuration.js";
+import type { MemberId } from "../../../core/types.js";
+import type { Group } from "../../group/group.js";
+import { CommandCounts } from "../../group/proposals/command-meters.js";
+import { awaitsRestore, hasStandIn } from "../list/stand-in.js";
+
+/**
+ * The conditions are compared after every turn of every group, so they are bits of one number. To add a condition, give it a bit
+ * here, a set of the same name in `GroupCensus`, and a term in `entryOf`.
+ */
+const BIT = {
+  replicas: 1,
+  present: 2,
+  broken: 4,
+  leaders: 8,
+  leaderless: 16,
+  awake: 32,
+  restoring: 64,
+  withEvents: 128,
+  nonMembers: 256,
+};
+const BITS = Object.entries(BIT) as [keyof typeof BIT, number][];
+
+/** What the sets and `byVoter` currently record of a group. */
+interface Entry {
+  readonly conditions: number;
+  readonly configuration: Configuration;
+}
+
+export class GroupCensus {
+  /** The groups of which this host is a member, including those that have stopped here. */
+  readonly replicas = new Set<Group>();
+  /** The replicas that are running. */
+  readonly present = new Set<Group>();
+  /** Listeners for the groups that enter or leave `present`. */
+  readonly onPresence = new Set<(group: Group, isPresent: boolean) => void>();
+  /** The replicas that have stopped, or whose code is older than their state. */
+  readonly broken = new Set<Group>();
+  readonly leaders = new Set<Group>();
+  /** The replicas that know no leader, or are not running. */
+  readonly leaderless = new Set<Group>();
+  /** The running replicas that are not quiescent. */
+  readonly awake = new Set<Group>();
+  /** The groups that this host has begun to restore, but not finished. */
+  readonly restoring = new Set<Group>();
+  /** The groups that this host leads, and that have unhandled events. */
+  readonly withEvents = new Set<Group>();
+  /** The groups that run here although this host is not a member. */
+  readonly nonMembers = new Set<Group>();
+  /** The commands of all groups, including those that have since been removed. */
+  readonly commands = new CommandCounts();
+  /** The running replicas that list each voter. */
+  readonly byVoter = new Map<MemberId, Set<Group>>();
+  readonly #entries = new Map<Group, Entry | null>();
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  add(group: Group): void {
+    this.#entries.set(group, null);
+    this.update(group);
+  }
+
+  /** Ignores a group that was not added, such as a foreign one. */
+  update(group: Group): void {
+    if (this.#entries.has(group)) this.#record(group, entryOf(group));
+  }
+
+  delete(group: Group): void {
+    this.#record(group, null);
+    this.#entries.delete(group);
+  }
+
+  #record(group: Group, entry: Entry | null): void {
+    const before = this.#entries.get(group);
+    const conditions = entry?.conditions ?? 0;
+    const changed = conditions ^ (before?.conditions ?? 0);
+    if (changed === 0 && entry?.configuration === before?.configuration) return;
+    this.#entries.set(group, entry);
+    for (const [condition, bit] of BITS) {
+      if ((changed & bit) === 0) continue;
+      if ((conditions & bit) !== 0) this[condition].add(group);
+      else this[condition].delete(group);
+    }
+    if ((changed & BIT.present) !== 0) for (const listener of this.onPresence) listener(group, this.present.has(group));
+    if (entry?.configuration !== before?.configuration) this.#recordVoters(group, entry?.configuration ?? NO_CONFIGURATION);
+  }
+
+  #recordVoters(group: Group, { voters, votersOutgoing }: Configuration): void {
+    for (const [id, groups] of this.byVoter) if (groups.delete(group) && groups.size === 0) this.byVoter.delete(id);
+    for (const id of [...voters, ...votersOutgoing]) this.byVoter.set(id, (this.byVoter.get(id) ?? new Set<Group>()).add(group));
+  }
+}
+
+function entryOf(group: Group): Entry {
+  const { isUp, running, founding } = group;
+  // A host also keeps a node for a group that it has left, or has yet to be added to.
+  const isMember = !group.isNonMember;
+  const raft = isUp && isMember ? running?.raft : undefined;
+  const leads = raft?.role === "leader";
+  const conditions =
+    (isMember ? BIT.replicas : 0) |
+    (isUp && !isMember ? BIT.nonMembers : 0) |
+    (raft !== undefined ? BIT.present : 0) |
+    (isMember && (group.hasStopped || group.executor?.refusal != null) ? BIT.broken : 0) |
+    (leads ? BIT.leaders : 0) |
+    (isMember && raft?.leaderId == null ? BIT.leaderless : 0) |
+    (raft?.quiescent === false ? BIT.awake : 0) |
+    (!isMember && founding !== null && hasStandIn(founding) && awaitsRestore(group) ? BIT.restoring : 0) |
+    (leads && running?.execution?.hasEvents === true ? BIT.withEvents : 0);
+  return { conditions, configuration: raft?.configuration ?? NO_CONFIGURATION };
+}

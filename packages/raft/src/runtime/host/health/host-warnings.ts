@@ -1,0 +1,104 @@
+/** The warnings that need a view of the whole host, such as a group whose voters are no longer hosts of the cluster. */
+import type { Group } from "../../group/group.js";
+import { memberName } from "../../member-id.js";
+import { type Timer, Timers } from "../../timers.js";
+import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf, listOf, placementOf } from "../host-view.js";
+import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "../lifecycle/descriptor-reserve.js";
+
+export class HostWarnings {
+  readonly #host: HostView;
+  readonly #nextCheck: Timer;
+  /** The result of the last check for former hosts. The same warning is not published twice in a row. */
+  #published: string | null = null;
+
+  constructor(host: HostView) {
+    this.#host = host;
+    const timers = new Timers(host.root.clock);
+    this.#nextCheck = timers.create();
+    host.root.whenStopped.add(() => timers.stop());
+  }
+
+  /** The current warnings for a group's status. Group 0 reports those of all groups. */
+  of(subject: Group): readonly string[] {
+    const { root } = this.#host;
+    const ofHost = subject === root ? [this.#lackOfDescriptors()] : [];
+    return [this.#formerHostsIn(subject), this.#unfinishedRestoresIn(subject), ...ofHost].filter((warning) => warning !== null);
+  }
+
+  /** Checks for former hosts after an election timeout, so that the changes of many groups cause one warning. */
+  membersChanged(): void {
+    const { root } = this.#host;
+    if (!root.isUp) return;
+    this.#nextCheck.startIfIdle(electionTimeouts(root, 1), () => {
+      const warning = this.#formerHostsIn(root);
+      if (warning !== null && warning !== this.#published) root.warning(warning);
+      this.#published = warning;
+    });
+  }
+
+  /** The shared log cannot drop old segments, because it cannot copy a stopped group's entries out of them. */
+  logIsPinned(group: number, bytes: number, why: string): void {
+    const { root, closedReports } = this.#host;
+    const list = listOf(root);
+    const name = this.#host.nodeOf(group)?.name ?? (list === "notStarted" ? undefined : list.get(group)?.name) ?? group;
+    // A closed group is healthy on other hosts, so removing it would destroy data.
+    const [kind, remedy] = closedReports.has(group)
+      ? ["closed", "check the disk and restart this host, which then repairs its log"]
+      : ["stopped", "fix the group's state machine and restart this host, or call host.removeGroup"];
+    root.warning(
+      `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the ${kind} group "${name}" cannot be read (${why}): ${remedy}`,
+    );
+  }
+
+  /** Why this host's directory is still needed after its removal, or null. A group that is not open may list this host too. */
+  get reasonToKeepData(): string | null {
+    const listing = [...this.#host.groups].filter(
+      ({ node: { running } }) => running?.raft.reachable.some(({ id }) => id === running.raft.id) ?? true,
+    );
+    // An unstarted group has a node only during an attempt, but may have data from before a restart.
+    const names = new Set([...listing.map(({ node }) => node.name), ...Array.from(this.#host.unstarted, ({ name }) => name)]);
+    if (names.size === 0) return null;
+    const advice = `keep its data directory until it has been replaced in ${groupsText([...names])}, because it may hold the only copy (docs/guides/disaster.md)`;
+    // A host that was retired while it was down has not seen its groups move.
+    return placementOf(this.#host.root) === null
+      ? advice
+      : `if its retirement has finished, its data directory can be moved aside. Otherwise, ${advice}`;
+  }
+
+  /** Those of `groups` whose warnings `subject` reports. */
+  #reportedBy(subject: Group, groups: ReadonlySet<Group>): readonly Group[] {
+    return subject === this.#host.root ? [...groups] : [subject].filter((group) => groups.has(group));
+  }
+
+  #lackOfDescriptors(): string | null {
+    const waiting = groupsLackingDescriptors(this.#host);
+    return waiting.length === 0 ? null : cannotStartText(waiting, LACKS_DESCRIPTORS);
+  }
+
+  #unfinishedRestoresIn(subject: Group): string | null {
+    const names = this.#reportedBy(subject, this.#host.census.restoring).map(({ name }) => name);
+    if (names.length === 0) return null;
+    return `the restore of ${groupsText(names)} has not finished: if it was interrupted, repeat host.restoreGroup on this host`;
+  }
+
+  #formerHostsIn(subject: Group): string | null {
+    const { root, census } = this.#host;
+    // A host that is not a member itself may not know the current hosts.
+    if (root.state !== "running") return null;
+    // With placement, a group's leader replaces former hosts by itself.
+    const isPlaced = placementOf(root) !== null;
+    const hosts = hostsOf(root);
+    const listings = [...census.byVoter]
+      .filter(([id]) => !hosts.includes(id))
+      .flatMap(([id, groups]) => this.#reportedBy(subject, groups).map((group) => ({ id, group })))
+      .filter(({ group }) => !isPlaced || census.leaderless.has(group));
+    if (listings.length === 0) return null;
+    const affected = [...new Set(listings.map(({ group }) => group))].sort((a, b) => a.number - b.number);
+    // A host can have been removed twice, under two IDs with the same name.
+    const former = [...new Set(listings.map(({ id }) => memberName(id)))].sort().join(", ");
+    const problem = `the voters of ${groupsText(affected.map(({ name }) => name))} include hosts that were removed (${former})`;
+    if (isPlaced)
+      return `${problem}, and cannot be changed without a leader: start the other voters. Only if a majority of them is permanently lost, restore the group (docs/guides/disaster.md)`;
+    return `${problem}: remove them with quorate member remove --group or host.group(name).membership, and add current hosts. A host that has returned with an empty disk must be removed and added again`;
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * Closes the groups that have moved away from this host, so that a move frees memory. It does so only in a cluster that places its
+ * groups, and so has marked the directory against the earlier releases, which cannot read the file of a closed group.
+ *
+ * 1. A group is closed once a committed configuration excludes this host, and no leader has contacted it for ten election timeouts.
+ * 2. Nothing is deleted. The snapshots stay in the group's folder, and the term, the vote and the entries stay in the shared log,
+ *    which carries them forward (log/carry-forward.ts). Initial members that came back empty could elect a second leader.
+ * 3. A leader's message or a request for a vote reopens the group (reconcile-rules.ts, reopenings.ts), so a group that needs this host
+ *    after all gets it back. To Raft, that is a restart.
+ * 4. After closing a group, the host marks its file as closed, and stores the last known voters there, so that it stays closed across a
+ *    restart. A crash before that write is harmless: startup opens the group, and rule 1 closes it again.
+ */
+import type { Micros } from "../../../core/types.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import type { Group } from "../../group/group.js";
+import { canUnload } from "../../group/unloading.js";
+import type { Ports } from "../../ports.js";
+import type { Directory } from "../../process/data-directory.js";
+import { call, perform, type Task } from "../../task.js";
+import type { GroupCensus } from "../health/group-census.js";
+import { electionTimeouts, groupsText, placementOf, type Root } from "../host-view.js";
+import { reportOf } from "../locating/group-reports.js";
+import { type GroupFile, markClosed } from "./group-files.js";
+import { CLOSED, type GroupPhases } from "./group-phases.js";
+import type { GroupStarter } from "./group-starter.js";
+import type { HostedGroup, LocalGroups } from "./local-groups.js";
+import type { Reopenings } from "./reopenings.js";
+
+/** Long enough for a leader to repeat its notice of the removal, and for a new leader to resume a move that adds this host. */
+const SILENT_TIMEOUTS = 10;
+const MAX_BATCH = 64;
+
+interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
+  readonly root: Root;
+  readonly census: GroupCensus;
+  readonly phases: GroupPhases;
+  readonly local: LocalGroups<Machine>;
+  readonly reopenings: Reopenings;
+  readonly starter: GroupStarter<Machine>;
+  readonly directory: () => Directory | null;
+  readonly isStopped: () => boolean;
+}
+
+export class GroupCloser<Machine extends StateMachine> {
+  readonly #parts: Parts<Machine>;
+  /** When each group was first seen to exclude this host, or has last heard from a leader. */
+  #silentSince = new Map<Group, Micros>();
+  #nextReviewAt: Micros = 0;
+  #isClosing = false;
+
+  constructor(parts: Parts<Machine>) {
+    this.#parts = parts;
+  }
+
+  /** Called once per heartbeat interval. Groups that are waiting to start get their turn between two batches. */
+  tick(): void {
+    const { root, clock, local, starter, directory, isStopped } = this.#parts;
+    if (this.#isClosing || clock.now() < this.#nextReviewAt || isStopped()) return;
+    const isPlaced = placementOf(root) !== null && directory()?.isMarked === true;
+    this.#silentSince = isPlaced ? this.#review() : new Map<Group, Micros>();
+    const due = [...this.#silentSince.keys()].filter((node) => this.#isDue(node));
+    if (due.length <= MAX_BATCH) this.#nextReviewAt = clock.now() + electionTimeouts(root, 1);
+    const batch = due.slice(0, MAX_BATCH).flatMap(({ number }) => local.get(number) ?? []);
+    if (batch.length === 0) return;
+    this.#isClosing = true;
+    const records = batch.map(({ record }) => record);
+    const ended = (error: Error | null): void => {
+      this.#isClosing = false;
+      if (error === null || isStopped()) return;
+      const groups = groupsText(records.map(({ name }) => name));
+      root.warning(`the closing of ${groups} could not be recorded, and will be repeated after a restart: ${error.message}`);
+    };
+    starter.runBatch(records, () => this.#closeBatch(batch), ended);
+  }
+
+  #review(): Map<Group, Micros> {
+    const { census, clock } = this.#parts;
+    const excluded = [...census.nonMembers].filter((node) => this.#isExcluded(node));
+    return new Map(excluded.map((node) => [node, Math.max(this.#silentSince.get(node) ?? clock.now(), heardAt(node))]));
+  }
+
+  /**
+   * Until its removal is committed, `reachable` includes this host, and the others may need it (dissertation 4.2.2). An unfinished
+   * restore lists no host at all. A member that awaits repair is closed too, because only then can the shared log move its entries. It
+   * neither votes nor campaigns, and if it has lost the entry that added it again, the leader reopens it.
+   */
+  #isExcluded(node: Group): boolean {
+    const raft = node.running?.raft;
+    if (raft === undefined || this.#parts.census.restoring.has(node)) return false;
+    return raft.isDismissed || !raft.reachable.some(({ id }) => id === raft.id);
+  }
+
+  #isDue(node: Group): boolean {
+    const { root, clock, phases, local, reopenings } = this.#parts;
+    const since = Math.max(this.#silentSince.get(node) ?? clock.now(), heardAt(node));
+    if (clock.now() - since < electionTimeouts(root, SILENT_TIMEOUTS * reopenings.silenceFactorOf(node.number))) return false;
+    const hosted = local.get(node.number);
+    const isOpen = hosted?.node === node && hosted.state === "open" && phases.of(node.number).is === "open";
+    return isOpen && this.#isExcluded(node) && canUnload(node);
+  }
+
+  *#closeBatch(batch: readonly HostedGroup<Machine>[]): Task<void> {
+    const { clock, disk, phases, local, directory, isStopped } = this.#parts;
+    const files: GroupFile[] = [];
+    for (const hosted of batch) {
+      // Closing a state machine can be slow, so each group has its own turn. A leader may have added this host meanwhile.
+      yield* perform((done) => clock.setImmediate(() => done(null)));
+      const { node, record } = hosted;
+      if (isStopped() || !this.#isDue(node)) continue;
+      const closedWith = { ...reportOf(node), isRunning: false };
+      this.#silentSince.delete(node);
+      phases.enter(record.group, CLOSED);
+      const nextRequestId = yield* call<number>((done) => local.unload(hosted, closedWith, (next) => done(null, next)));
+      directory()?.closeGroup(record.group, nextRequestId);
+      files.push({ record, closedWith });
+    }
+    // A group that is reopened or removed meanwhile waits for this batch, and then replaces or removes its file.
+    if (files.length > 0 && !isStopped()) yield* markClosed(disk, files);
+  }
+}
+
+function heardAt({ running }: Group): Micros {
+  return running?.raft.leaderHeardAt ?? 0;
+}

@@ -1,0 +1,142 @@
+/**
+ * Records which groups a data directory holds. Each group that the host has opened has a small checksummed file, such as
+ * `groups/0000002a.group`, with its name and initial members. Its snapshots are in `groups/0000002a/snapshots`.
+ *
+ * The file is durable before the group sends its first message, and is the first thing to go when the group is removed
+ * (removal-markers.ts). Startup therefore knows every group whose votes are in the log, without asking any peer.
+ *
+ * File: magic u32, format u16, length u32, crc32c u32, then name text, configuration blob. Format 2 marks a group that is closed
+ * (group-closer.ts), and continues with its report: lastIndex u64, lastTerm u64, and the two lists of voters. Every start of a group
+ * first rewrites its file in format 1, so a group that may have run again is never taken for closed.
+ */
+
+import { ByteReader, type ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
+import type { Configuration } from "../../../core/membership/configuration.js";
+import { decodeConfiguration, encodeConfiguration } from "../../../core/membership/configuration-codec.js";
+import type { Index } from "../../../core/types.js";
+import { crc32c } from "../../crc32c.js";
+import { encodeChecked, PREFIX_BYTES } from "../../log/checked-fields.js";
+import { GROUP } from "../../log/group-log.js";
+import { listFolder, readWhole } from "../../log/read.js";
+import { REMEDY } from "../../log/remedy.js";
+import { writeSynced } from "../../log/replace-file.js";
+import type { Disk } from "../../ports.js";
+import { folderOf, GROUPS_FOLDER, groupsIn } from "../../process/group-folders.js";
+import { perform, type Task, together } from "../../task.js";
+import { type Field, listOf, struct, text, u64 } from "../../wire/fields.js";
+import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
+import type { GroupReport } from "../../wire/notes.js";
+
+export interface GroupRecord {
+  /** The number of the group, which is never reused. */
+  readonly group: number;
+  /** A unique name of 1 to 64 bytes. */
+  readonly name: string;
+  /** The group's initial configuration. */
+  readonly founding: Configuration;
+}
+
+/** Encodes a group record, as used in files, commands and snapshots of the group list. */
+export function writeGroup(writer: ByteWriter, { name, founding }: Omit<GroupRecord, "group">): void {
+  writer.text(name);
+  writer.blob(encodeConfiguration(founding));
+}
+
+export function readGroup(reader: ByteReader, group: number, decode = decodeConfiguration): GroupRecord {
+  const name = reader.text(64);
+  const founding = decode(reader.blob());
+  if (founding === null) throw new DecodeError(`lists no members for group ${name}`);
+  return { group, name, founding };
+}
+
+const MAGIC = 0x50555247;
+const FORMAT = 1;
+const FORMAT_CLOSED = 2;
+
+const VOTERS = listOf(text(MAX_MEMBER_ID_BYTES), 64, "voters");
+const REPORT: Field<Omit<GroupReport, "group" | "isRunning">> = struct({
+  lastIndex: u64,
+  lastTerm: u64,
+  voters: VOTERS,
+  votersOutgoing: VOTERS,
+});
+
+export interface GroupFile {
+  readonly record: GroupRecord;
+  /** What this host knew of the group when it closed it. Null if the group is not closed. */
+  readonly closedWith: GroupReport | null;
+}
+
+export const groupFileOf = (group: number): string => `${folderOf(group)}.group`;
+export const markerFileOf = (through: Index): string => `${GROUPS_FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
+
+export interface GroupFiles {
+  readonly files: readonly GroupFile[];
+  /** The indexes in the names of the removal markers. */
+  readonly markers: readonly Index[];
+  /** The groups that have a folder or an unfinished file, whether or not they have a record. */
+  readonly folders: readonly number[];
+}
+
+/** Throws if a file is corrupt, because only that file identifies the owner of the group's votes in the log. */
+export function* readGroupFiles(disk: Disk): Task<GroupFiles> {
+  const names = yield* listFolder(disk, GROUPS_FOLDER);
+  if (names.length === 0) return { files: [], markers: [], folders: [] };
+  // A killed process may have left these names only in the cache, and groups are about to write beneath them.
+  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
+  const numbersIn = (pattern: RegExp): number[] =>
+    names.filter((name) => pattern.test(name)).map((name) => Number.parseInt(name, 16));
+  return {
+    files: yield* together(groupsIn(names).map((group) => () => readGroupFile(disk, group))),
+    markers: numbersIn(/^[0-9a-f]{16}\.removed$/),
+    folders: numbersIn(/^[0-9a-f]{8}(\.group\.tmp)?$/).filter((group) => group !== GROUP),
+  };
+}
+
+export function* readGroupFile(disk: Disk, group: number): Task<GroupFile> {
+  const path = groupFileOf(group);
+  const bytes = yield* readWhole(disk, path);
+  const decoded = decoding(() => {
+    const reader = new ByteReader(bytes);
+    const [magic, format, length] = [reader.u32(), reader.u16(), reader.u32()];
+    if (magic !== MAGIC || (format !== FORMAT && format !== FORMAT_CLOSED) || length !== bytes.length - PREFIX_BYTES) return null;
+    if (reader.u32() !== crc32c(bytes, PREFIX_BYTES, bytes.length)) return null;
+    const record = readGroup(reader, group);
+    const closedWith = format === FORMAT_CLOSED ? { group, isRunning: false, ...REPORT.read(reader) } : null;
+    reader.end();
+    return { record, closedWith };
+  });
+  if (decoded.ok && decoded.value !== null) return decoded.value;
+  throw new Error(`${disk.location}/${path} is damaged: the group that these votes belong to is unknown. ${REMEDY}`);
+}
+
+/** Durable when it returns, with the folders for the groups' snapshots. */
+export function* writeGroupFiles(disk: Disk, records: readonly GroupRecord[]): Task<void> {
+  yield* together(records.map((record) => () => writeGroupFile(disk, record)));
+  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
+  yield* perform((done) => disk.syncDirectory("", done));
+}
+
+/** Replaces the files of groups that have been closed. */
+export function* markClosed(disk: Disk, files: readonly GroupFile[]): Task<void> {
+  yield* together(files.map((file) => () => replaceGroupFile(disk, file)));
+  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
+}
+
+function* writeGroupFile(disk: Disk, record: GroupRecord): Task<void> {
+  const folder = folderOf(record.group);
+  yield* perform((done) => disk.makeDirectory(`${folder}/snapshots`, done));
+  yield* perform((done) => disk.syncDirectory(folder, done));
+  yield* replaceGroupFile(disk, { record, closedWith: null });
+}
+
+function* replaceGroupFile(disk: Disk, { record, closedWith }: GroupFile): Task<void> {
+  const content = encodeChecked(MAGIC, closedWith === null ? FORMAT : FORMAT_CLOSED, (fields) => {
+    writeGroup(fields, record);
+    if (closedWith !== null) REPORT.write(fields, closedWith);
+  });
+  const path = groupFileOf(record.group);
+  const temporary = `${path}.tmp`;
+  yield* writeSynced(disk, temporary, content);
+  yield* perform((done) => disk.rename(temporary, path, done));
+}

@@ -1,0 +1,230 @@
+/**
+ * Starts the groups that the reconciler has queued, one batch at a time. A batch first makes the groups' files durable, with shared
+ * syncs, and reads the logs of those that were closed. Each group then gets a node, which loads its state machine and opens. A group
+ * that fails is queued again after a delay, and one that lacks file descriptors goes to descriptor-waitlist.ts.
+ *
+ * A group can be removed, or the host closed, whenever a task waits for the disk. Each step therefore reads the group's phase again.
+ */
+import type { StateMachine } from "../../api/state-machine.js";
+import type { Ports } from "../../ports.js";
+import type { Directory } from "../../process/data-directory.js";
+import { GROUPS_FOLDER } from "../../process/group-folders.js";
+import { asError, OneByOne, perform, runTask, type Task, together } from "../../task.js";
+import { type Timer, Timers } from "../../timers.js";
+import { cannotStartText, RETRY_MICROS } from "../host-view.js";
+import { hasStandIn } from "../list/stand-in.js";
+import { type DescriptorReserve, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
+import { DescriptorWaitlist } from "./descriptor-waitlist.js";
+import { type GroupRecord, groupFileOf, writeGroupFiles } from "./group-files.js";
+import { CLOSED, type GroupPhases, type OnDisk, OPEN, type Start } from "./group-phases.js";
+import type { HostedGroup, LocalGroups } from "./local-groups.js";
+import type { Reopenings } from "./reopenings.js";
+
+const MAX_BATCH = 64;
+
+interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
+  readonly phases: GroupPhases;
+  readonly local: LocalGroups<Machine>;
+  readonly reopenings: Reopenings;
+  readonly reserve: DescriptorReserve;
+  readonly directory: () => Directory | null;
+  readonly isStopped: () => boolean;
+  /** Closes the state machine of a removed group with this name. */
+  readonly freeName: (name: string) => void;
+  readonly warn: (message: string) => void;
+}
+
+export class GroupStarter<Machine extends StateMachine> {
+  readonly #parts: Parts<Machine>;
+  readonly #batches = new OneByOne();
+  /** The groups of the batch in progress. It may still write the files of those that have been removed since. */
+  #batch: readonly GroupRecord[] = [];
+  readonly #timers: Timers;
+  readonly #nextBatch: Timer;
+  readonly #retry: Timer;
+  readonly #waitlist: DescriptorWaitlist;
+
+  constructor(parts: Parts<Machine>) {
+    this.#parts = parts;
+    this.#timers = new Timers(parts.clock);
+    this.#nextBatch = this.#timers.create();
+    this.#retry = this.#timers.create();
+    this.#waitlist = new DescriptorWaitlist({ ...parts, onQueued: () => this.schedule() });
+  }
+
+  /** Call this after queueing groups. The batch starts in a later turn, so that it includes all groups of this one. */
+  schedule(): void {
+    if (this.#parts.phases.count("queued") > 0) this.#nextBatch.nextTurnIfIdle(() => this.#startBatch());
+  }
+
+  /** The folder tells the offline tools that this is a host, even if it runs no group. After a failure, the next start tries again. */
+  makeGroupsFolder(): void {
+    const { disk, isStopped } = this.#parts;
+    const make = (): Task<void> => perform((done) => disk.makeDirectory(GROUPS_FOLDER, done));
+    if (!isStopped()) this.runBatch([], make, () => undefined);
+  }
+
+  /** Replaces a group's node by one that loads what a restore has stored. That needs no further descriptors. */
+  *reloadRestored(hosted: HostedGroup<Machine>): Task<void> {
+    yield* perform((done) => this.runBatch([hosted.record], () => this.#reload(hosted), done));
+  }
+
+  /** Takes away the node of a group for whose state machine startup had no file descriptors. */
+  postponeAtStartup(group: number): void {
+    const { local, directory } = this.#parts;
+    const hosted = local.get(group);
+    // It may have been removed already.
+    if (hosted === undefined) return;
+    // A group that cannot be recovered must never start. It gets a new node, which reports why it cannot be opened.
+    if (directory()?.refuses(group) === true) local.add(hosted.record);
+    else this.#postpone(hosted, "file");
+  }
+
+  /** Returns once none of these groups is in a batch, which writes its file and adds it to the directory. */
+  *awaitBatchOf(groups: readonly number[]): Task<void> {
+    if (this.#batch.some(({ group }) => groups.includes(group)))
+      yield* perform((done) => this.#batches.whenIdle(() => done(null)));
+  }
+
+  /** Calls back once the batch in progress has ended. */
+  close(done: () => void): void {
+    this.#timers.stop();
+    this.#waitlist.close();
+    this.#batches.whenIdle(done);
+  }
+
+  /** Runs work that writes the files of `records`. It overlaps with no start of a group, and with no removal of these groups. */
+  runBatch(records: readonly GroupRecord[], body: () => Task<void>, done: (error: Error | null) => void): void {
+    const begin = (): Task<void> => {
+      this.#batch = records;
+      return body();
+    };
+    this.#batches.run(begin, (error) => {
+      this.#batch = [];
+      done(error);
+      this.schedule();
+    });
+  }
+
+  #startBatch(): void {
+    const { phases, isStopped } = this.#parts;
+    // A batch in progress schedules the next one when it ends.
+    if (this.#batches.isBusy || isStopped()) return;
+    const starts: Start[] = [];
+    for (const start of phases.startsIn("queued")) {
+      starts.push(start);
+      if (starts.length === MAX_BATCH) break;
+    }
+    if (starts.length === 0) return;
+    for (const start of starts) phases.enter(start.record.group, { ...start, is: "writingFile" });
+    const ended = (error: Error | null): void => {
+      if (isStopped()) return;
+      if (error !== null) this.#retryLater(starts, error.message);
+      this.#waitlist.afterBatch(starts);
+    };
+    this.runBatch(recordsOf(starts), () => this.#writeAndStart(starts), ended);
+  }
+
+  *#writeAndStart(starts: readonly Start[]): Task<void> {
+    const { disk, directory, isStopped } = this.#parts;
+    yield* writeGroupFiles(disk, recordsOf(starts));
+    const groups = starts.map(({ record }) => record.group);
+    yield* directory()?.readLogs(groups, isStopped) ?? [];
+    const tasks = starts.map((start) => () => this.#start(start));
+    yield* together(tasks, tasks.length);
+  }
+
+  *#start(start: Start): Task<void> {
+    const { disk, reserve } = this.#parts;
+    const hosted = yield* this.#load(start);
+    if (hosted === null) return;
+    if (reserve.allows(hosted.node)) return this.#open(hosted);
+    this.#postpone(hosted, start.hadOnDisk);
+    // The next startup opens the groups with a file first, and one that has never run must not take the place of one that has.
+    // Safety does not depend on this, so an error is ignored.
+    if (start.hadOnDisk !== "file") yield* perform((done) => disk.remove(groupFileOf(start.record.group), () => done(null)));
+  }
+
+  *#reload({ node, record }: HostedGroup<Machine>): Task<void> {
+    yield* perform((done) => node.close(() => done(null)));
+    const hosted = yield* this.#load({ record, hadOnDisk: "file", failure: null });
+    if (hosted !== null) this.#open(hosted);
+  }
+
+  /**
+   * Gives a group a node, and opens its state machine. Returns null if the group was removed, or the host has stopped. After a
+   * failure, the group is queued again, and the error is thrown.
+   */
+  *#load(start: Start): Task<HostedGroup<Machine> | null> {
+    const { phases, local, isStopped, freeName } = this.#parts;
+    const { record } = start;
+    const directory = this.#parts.directory();
+    const isRemoved = (): boolean => phases.of(record.group).is === "absent";
+    if (directory === null || isStopped() || isRemoved()) return null;
+    freeName(record.name);
+    phases.enter(record.group, { ...start, is: "loading" });
+    const hosted = local.add(record, !local.startsAsMember(record));
+    try {
+      yield* perform((done) => directory.addGroup(hosted.node.loader, done));
+      if (local.isClosed) throw new Error("the process was closed");
+    } catch (error) {
+      if (isRemoved()) return null;
+      const failure = asError(error).message;
+      phases.enter(record.group, { ...start, is: "queued", failure });
+      this.#dropNode(hosted, failure);
+      throw error;
+    }
+    return isRemoved() ? null : hosted;
+  }
+
+  /** The batch does not wait for this, because restoring a snapshot can take long. */
+  #open(hosted: HostedGroup<Machine>): void {
+    const { phases, local, reopenings } = this.#parts;
+    phases.enter(hosted.record.group, OPEN);
+    reopenings.succeeded(hosted.record.group);
+    runTask(
+      () => local.open(hosted),
+      () => undefined,
+    );
+  }
+
+  #dropNode(hosted: HostedGroup<Machine>, failure: string): void {
+    const { local } = this.#parts;
+    const report = local.closedReports.get(hosted.record.group);
+    // The program may hold the node of a closed group, and its calls must keep waiting for the next attempt.
+    if (report !== undefined && !local.isClosed && !hosted.node.hasStopped) return local.unload(hosted, report, () => undefined);
+    local.forget(hosted);
+    // Its state machine may be open.
+    hosted.node.close(() => undefined);
+    hosted.refusal = failure;
+    // Other callers wait for a retry until their timeout, but a restore is told at once.
+    if (hasStandIn(hosted.record.founding)) local.waiters.settleOpened(hosted);
+  }
+
+  /** Delays those groups of a failed batch that it has left unfinished. One that was closed waits for a further message. */
+  #retryLater(batch: readonly Start[], failure: string): void {
+    const { clock, phases, local, reopenings, warn } = this.#parts;
+    const failed = batch.filter(({ record }) => ["writingFile", "queued"].includes(phases.of(record.group).is));
+    if (failed.length === 0) return;
+    for (const start of failed) {
+      const { group } = start.record;
+      const wasClosed = local.closedReports.has(group);
+      if (wasClosed) reopenings.failed(group, clock.now());
+      phases.enter(group, wasClosed ? CLOSED : { ...start, is: "retrying", failure });
+    }
+    this.#retry.startIfIdle(RETRY_MICROS, () => {
+      for (const start of phases.startsIn("retrying")) phases.enter(start.record.group, { ...start, is: "queued" });
+      this.schedule();
+    });
+    warn(`${cannotStartText(recordsOf(failed), failure)}; retrying`);
+  }
+
+  #postpone(hosted: HostedGroup<Machine>, hadOnDisk: OnDisk): void {
+    this.#waitlist.add(hosted.record, hadOnDisk);
+    this.#dropNode(hosted, LACKS_DESCRIPTORS);
+  }
+}
+
+function recordsOf(starts: readonly Start[]): readonly GroupRecord[] {
+  return starts.map(({ record }) => record);
+}

@@ -1,0 +1,215 @@
+/**
+ * Keeps a host's groups in step with the group list, regardless of which host changed it. For each group that may be affected, it asks
+ * reconcile-rules.ts for the next step, and records the result as the group's phase (group-phases.ts). group-starter.ts then starts the
+ * queued groups. A removed group stops in the turn that applies its removal, and group-remover.ts does the rest. group-closer.ts
+ * closes the groups that have moved away.
+ *
+ * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `postponeForDescriptors` follow in either order.
+ */
+import type { Index } from "../../../core/types.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import type { Group } from "../../group/group.js";
+import type { Ports } from "../../ports.js";
+import type { ClosedGroups, Directory, FindGroup } from "../../process/data-directory.js";
+import type { Task } from "../../task.js";
+import type { Summoner } from "../../wire/messages.js";
+import type { GroupCensus } from "../health/group-census.js";
+import { listOf, type Root } from "../host-view.js";
+import type { GroupList } from "../list/group-list.js";
+import type { DescriptorReserve } from "./descriptor-reserve.js";
+import { GroupCloser } from "./group-closer.js";
+import { type GroupRecord, readGroupFiles } from "./group-files.js";
+import { ABSENT, CLOSED, type GroupPhases, hasNode, isClosed, isStarting, OPEN, onDiskIn, type Phase } from "./group-phases.js";
+import { GroupRemover, type Remains } from "./group-remover.js";
+import { GroupStarter } from "./group-starter.js";
+import type { HostedGroup, LocalGroups } from "./local-groups.js";
+import { type LocalView, type Step, stepFor } from "./reconcile-rules.js";
+import type { RemovalMarkers } from "./removal-markers.js";
+import { Reopenings } from "./reopenings.js";
+
+/** While this many groups are `needed`, a message for a further one is forgotten, until Raft repeats it. */
+const MAX_NEEDED = 10_000;
+
+interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
+  readonly root: Root;
+  readonly census: GroupCensus;
+  readonly local: LocalGroups<Machine>;
+  readonly phases: GroupPhases;
+  readonly reserve: DescriptorReserve;
+  readonly markers: RemovalMarkers;
+  /** Null until group 0 has opened it. */
+  readonly directory: () => Directory | null;
+  /** Every removal up to this index of the group list is now durable. */
+  readonly onRemoved: (through: Index) => void;
+}
+
+export class Reconciler<Machine extends StateMachine> {
+  readonly #parts: Parts<Machine>;
+  readonly #phases: GroupPhases;
+  readonly #starter: GroupStarter<Machine>;
+  readonly #remover: GroupRemover;
+  readonly #closer: GroupCloser<Machine>;
+  readonly #reopenings = new Reopenings();
+  /** The nodes for whose state machines startup had no file descriptors, until `postponeForDescriptors`. */
+  #shortOfDescriptors: Group[] = [];
+  /** The list at the last review, and how far it had been applied. Null before the first review. */
+  #reviewed: { readonly list: GroupList; readonly through: Index } | null = null;
+
+  constructor(parts: Parts<Machine>) {
+    this.#parts = parts;
+    this.#phases = parts.phases;
+    const { root, local } = parts;
+    // Group 0 holds the lock of the directory, so nothing may be written once it has stopped.
+    const isStopped = (): boolean => local.isClosed || root.hasStopped;
+    const shared = { ...parts, reopenings: this.#reopenings, isStopped, warn: (message: string) => root.warning(message) };
+    this.#starter = new GroupStarter({ ...shared, freeName: (name) => this.#remover.freeName(name) });
+    this.#remover = new GroupRemover({ ...shared, awaitStart: (groups) => this.#starter.awaitBatchOf(groups) });
+    this.#closer = new GroupCloser({ ...shared, starter: this.#starter });
+  }
+
+  /** Called at startup, before the log is read. Gives a node to each group that has a file and is not closed, and passes it to `find`. */
+  *findGroups(find: FindGroup): Task<ClosedGroups> {
+    const { disk, local, markers, reserve } = this.#parts;
+    const found = yield* readGroupFiles(disk);
+    markers.load(found.markers);
+    const closed = new Map<number, () => Task<void>>();
+    for (const { record, closedWith } of found.files) {
+      this.#phases.enter(record.group, { is: closedWith === null ? "openUnlisted" : "closedUnlisted" });
+      if (closedWith === null) continue;
+      local.closedReports.set(record.group, closedWith);
+      closed.set(record.group, () => local.findClosed(record, find));
+    }
+    for (const group of found.folders) this.#noteLeftovers(group);
+    const nodes = found.files.filter(({ closedWith }) => closedWith === null).map(({ record }) => local.add(record).node);
+    this.#shortOfDescriptors = yield* reserve.findAtStartup(nodes, find);
+    return closed;
+  }
+
+  /** Call this once group 0 is open, and before the other groups are opened. It takes away the nodes that lack descriptors. */
+  postponeForDescriptors(): void {
+    for (const { number } of this.#shortOfDescriptors.splice(0)) this.#starter.postponeAtStartup(number);
+  }
+
+  /** The log has been read by now, and may have entries of groups whose file is gone. */
+  #beforeFirstReview(): void {
+    for (const group of this.#parts.directory()?.unclaimed() ?? []) this.#noteLeftovers(group);
+    this.#starter.makeGroupsFolder();
+  }
+
+  #noteLeftovers(group: number): void {
+    if (this.#phases.of(group).is === "absent") this.#phases.enter(group, { is: "stored" });
+  }
+
+  /** Call this after every turn of group 0, and when it has installed a snapshot. It is cheap if the list has not changed. */
+  review(): void {
+    const { root, local } = this.#parts;
+    const list = listOf(root);
+    if (list === "notStarted" || root.hasStopped) return;
+    const previous = this.#reviewed;
+    const isSameList = list === previous?.list;
+    if (isSameList && list.knownThrough === previous.through) return;
+    this.#reviewed = { list, through: list.knownThrough };
+    if (previous === null) this.#beforeFirstReview();
+    const waiting = this.#phases.groupsIn("needed", "stored", "openUnlisted", "closedUnlisted");
+    // A list that was restored from a snapshot does not know which groups it has lost, so all are checked.
+    const mayBeLost = isSameList ? [] : [...this.#phases.all, ...local.foreign.numbers];
+    const removed = new Map<number, Remains>();
+    for (const group of new Set([...waiting, ...mayBeLost, ...list.takeChanges()])) {
+      const mayHaveFile = onDiskIn(this.#phases.of(group)) === "file";
+      const step = this.#advance(group, list);
+      if (list.hasRemoved(group)) local.foreign.end(group);
+      if (step === "remove") removed.set(group, { node: local.end(group), mayHaveFile });
+    }
+    local.waiters.settleRemoved();
+    this.#remover.remove(removed, list.lastRemoval);
+    this.#starter.schedule();
+  }
+
+  /**
+   * A Raft message has arrived for a group that does not run here, as when a leader adds this host. The message is dropped, but Raft
+   * repeats it. Only this host's own list can say that the group exists, because the sender may not have heard of its removal.
+   */
+  onMessageFor(group: number, summoner: Summoner | null): void {
+    // A message can arrive before the first turn of group 0, and only a review finds the groups that have leftovers.
+    this.review();
+    const list = listOf(this.#parts.root);
+    if (list === "notStarted") return;
+    const phase = this.#phases.of(group);
+    if (phase.is === "absent" && this.#phases.count("needed") < MAX_NEEDED) this.#phases.enter(group, { is: "needed" });
+    else if (!isClosed(phase) || this.#reopenings.isBackingOff(group, this.#parts.clock.now())) return;
+    const step = this.#advance(group, list, summoner !== null);
+    if (step === "open" && isClosed(phase) && summoner !== null) this.#reopenings.begin(group, summoner);
+    this.#starter.schedule();
+  }
+
+  /** Called once per heartbeat interval. */
+  tick(): void {
+    this.#closer.tick();
+  }
+
+  /** Moves a group to the phase that the list calls for. After `remove`, the caller must dispose of its node and files. */
+  #advance(group: number, list: GroupList, isSummoned = false): Step {
+    const { local, markers } = this.#parts;
+    const phase = this.#phases.of(group);
+    const record = list.get(group);
+    const step = stepFor(group, list, {
+      presence: presenceIn(phase),
+      isNeeded:
+        isSummoned || phase.is === "needed" || isStarting(phase) || (record !== undefined && local.startsAsMember(record)),
+      marker: markers.highest,
+    });
+    const next = phaseAfter(step, phase, record);
+    if (step === "remove") this.#reopenings.forget(group);
+    if (next !== phase) this.#phases.enter(group, next);
+    return step;
+  }
+
+  /** The number of groups that this host is about to give a node. */
+  get backlog(): number {
+    return this.#phases.count("queued", "writingFile", "retrying", "lacksDescriptors");
+  }
+
+  /** The groups whose last attempt to start has failed. */
+  *unstarted(): Iterable<GroupRecord> {
+    for (const start of this.#phases.startsIn("queued", "writingFile", "loading", "retrying", "lacksDescriptors"))
+      if (start.failure !== null) yield start.record;
+  }
+
+  /** Whether groups that existed at this index of the list have yet to be opened here. Those that wait for a retry do not count. */
+  isOpening(through: Index): boolean {
+    const { root, local } = this.#parts;
+    const list = listOf(root);
+    if (list === "notStarted") return true;
+    const withoutNode = this.#phases.groupsIn("needed", "stored", "queued", "writingFile");
+    const withNode = [...local.all].filter(({ state }) => state === "opening").map(({ record }) => record.group);
+    return [...withoutNode, ...withNode].some((group) => group <= through && list.has(group));
+  }
+
+  /** Replaces a group's node by a new one, after a restore has filled its storage. */
+  reloadRestored(hosted: HostedGroup<Machine>): Task<void> {
+    return this.#starter.reloadRestored(hosted);
+  }
+
+  /** Calls back once all pending writes have finished. */
+  close(done: () => void): void {
+    this.#starter.close(() => this.#remover.close(done));
+  }
+}
+
+function presenceIn(phase: Phase): LocalView["presence"] {
+  if (hasNode(phase)) return "hosted";
+  if (isClosed(phase)) return "closed";
+  return onDiskIn(phase) === "nothing" ? "none" : "stored";
+}
+
+/** `record` is undefined if the list lacks the group. Returns `phase` itself if nothing changes. */
+function phaseAfter(step: Step, phase: Phase, record: GroupRecord | undefined): Phase {
+  // Every review asks again about a group that is `needed`, but not about one that is `absent`.
+  if (step === "wait") return phase.is === "absent" ? { is: "needed" } : phase;
+  // The group was removed, or the host has nothing of it.
+  if (record === undefined) return ABSENT;
+  if (phase.is === "openUnlisted") return OPEN;
+  if (phase.is === "closedUnlisted" && step === "none") return CLOSED;
+  // The rules say `open` until the group has a node, but the starter already has it.
+  return step === "open" && !isStarting(phase) ? { is: "queued", record, hadOnDisk: onDiskIn(phase), failure: null } : phase;
+}

@@ -1,0 +1,45 @@
+/** Limits how often a closed group is reopened needlessly. It keeps a few numbers per group, until the group is removed. */
+import type { Micros } from "../../../core/types.js";
+import type { Summoner } from "../../wire/messages.js";
+import { RETRY_MICROS } from "../host-view.js";
+
+const MAX_FACTOR = 64;
+
+export class Reopenings {
+  readonly #silenceFactors = new Map<number, number>();
+  readonly #backoffs = new Map<number, { readonly factor: number; readonly until: Micros }>();
+
+  /**
+   * A candidate that has missed its own removal may ask forever, but cannot be told from one that needs this host's vote. So each
+   * reopening for a candidate doubles the time for which the group stays open.
+   */
+  begin(group: number, summoner: Summoner): void {
+    if (summoner === "leader") this.#silenceFactors.delete(group);
+    else this.#silenceFactors.set(group, Math.min(2 * this.silenceFactorOf(group), MAX_FACTOR));
+  }
+
+  /** How many times longer than usual the group must go without a leader before it is closed again. */
+  silenceFactorOf(group: number): number {
+    return this.#silenceFactors.get(group) ?? 1;
+  }
+
+  /** Each failure in a row doubles the time for which messages do not reopen the group. */
+  failed(group: number, now: Micros): void {
+    const previous = this.#backoffs.get(group);
+    const factor = previous === undefined ? 1 : Math.min(2 * previous.factor, MAX_FACTOR);
+    this.#backoffs.set(group, { factor, until: now + factor * RETRY_MICROS });
+  }
+
+  succeeded(group: number): void {
+    this.#backoffs.delete(group);
+  }
+
+  isBackingOff(group: number, now: Micros): boolean {
+    return now < (this.#backoffs.get(group)?.until ?? 0);
+  }
+
+  forget(group: number): void {
+    this.#backoffs.delete(group);
+    this.#silenceFactors.delete(group);
+  }
+}

@@ -1,0 +1,192 @@
+/** The calls that change the group list: creating and removing a group. Each proposes one command to group 0, and awaits its effect. */
+import { type Configuration, isPlaceholder, NO_CONFIGURATION } from "../../../core/membership/configuration.js";
+import type { Index, MemberId } from "../../../core/types.js";
+import { RaftError } from "../../api/errors.js";
+import { invalid } from "../../api/given-options.js";
+import { checkName } from "../../api/options.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import { type GiveUp, notExecuted, type Settle, settleNow } from "../../group/outcomes.js";
+import { deadline, submitProposal, submitRead } from "../../group/requests.js";
+import { listOf, type Root } from "../host-view.js";
+import type { HostedGroup, LocalGroups } from "../lifecycle/local-groups.js";
+import type { Placer } from "../placement/placer.js";
+import type { Capacity } from "./capacity.js";
+import { decodeOutcome, encodeCreate, encodeRemove, type ListOutcome } from "./group-list.js";
+import type { RemovalConfirmations } from "./removal-confirmations.js";
+
+interface Parts<Machine extends StateMachine> {
+  readonly root: Root;
+  readonly local: LocalGroups<Machine>;
+  readonly confirmations: RemovalConfirmations;
+  readonly capacity: Capacity;
+  readonly placer: Pick<Placer, "initialVotersOf">;
+}
+
+/** The result of a command of the group list, with the index of its entry. */
+interface Applied {
+  readonly outcome: ListOutcome;
+  readonly group: number;
+  readonly index: Index;
+}
+
+/** A group that is in the list. `isNew` is false if its name was there already. */
+export interface Listed {
+  readonly group: number;
+  readonly isNew: boolean;
+}
+
+type SettleRemoval = (
+  error: RaftError | null,
+  result: true | null,
+  removed?: { readonly group: number; readonly unconfirmed: readonly MemberId[] },
+) => void;
+
+export class GroupCalls<Machine extends StateMachine> {
+  readonly #root: Root;
+  readonly #parts: Parts<Machine>;
+
+  constructor(parts: Parts<Machine>) {
+    this.#root = parts.root;
+    this.#parts = parts;
+  }
+
+  /**
+   * Creates a group with this name, or finds the existing one, and settles once it is open locally. `members` lists the names of
+   * hosts, and null means all voting hosts, or those that placement chooses.
+   */
+  create(
+    name: string,
+    members: readonly string[] | null,
+    timeoutMs: number | undefined,
+    settle: Settle<HostedGroup<Machine>>,
+  ): GiveUp | null {
+    try {
+      checkName("group", name);
+    } catch (error) {
+      return settleNow(settle, error as RaftError);
+    }
+    const root = this.#root;
+    const expiresAt = deadline(root, timeoutMs);
+    const steps = new Steps();
+    const remainingMs = (): number => Math.max(1, (expiresAt - root.clock.now()) / 1000);
+    const proposeAndOpen = (leftMs: number | undefined): GiveUp | null => {
+      const initial = this.#initialConfigurationOf(name, members);
+      if (initial instanceof RaftError) return settleNow(settle, initial);
+      return this.addToList(name, initial, initial.voters, leftMs, (error, listed) => {
+        // This host's list now includes the retirement, so the next choice avoids that host.
+        if (error?.reason === "hostRetiring") steps.start(() => proposeAndOpen(remainingMs()));
+        else if (listed === null) settle(error, null);
+        else steps.start(() => this.#parts.local.waiters.whenOpen(listed.group, expiresAt, "executed", settle));
+      });
+    };
+    const knowsHosts = root.running !== null && root.running.raft.configuration.voters.length > 0;
+    if (knowsHosts) return steps.start(() => proposeAndOpen(timeoutMs));
+    // The cluster is still bootstrapping, or this host has not been admitted yet. Once a read succeeds here, the hosts are known.
+    return steps.start(() =>
+      submitRead(root, "linearizable", timeoutMs, (error) => {
+        if (error === null) steps.start(() => proposeAndOpen(remainingMs()));
+        else settle(new RaftError(error.code, `the members of the cluster are not known yet: ${error.message}`, error), null);
+      }),
+    );
+  }
+
+  /** Adds a group to the list, unless its name is there. It will need a replica on each of `hosts`. */
+  addToList(
+    name: string,
+    initial: Configuration,
+    hosts: readonly MemberId[],
+    timeoutMs: number | undefined,
+    settle: Settle<Listed>,
+  ): GiveUp | null {
+    const { capacity, local } = this.#parts;
+    const list = listOf(this.#root);
+    // After a restart, a group can be open before the list has it.
+    const isKnown = (list !== "notStarted" && list.find(name) !== null) || local.find(name) !== null;
+    const endCreation = isKnown ? capacity.reserveExisting(name) : capacity.reserve(name, hosts);
+    if (endCreation instanceof RaftError) return settleNow(settle, endCreation);
+    return this.#propose(encodeCreate(name, initial), timeoutMs, (error, applied) => {
+      endCreation(error);
+      if (applied?.outcome === "made" || applied?.outcome === "exists")
+        settle(null, { group: applied.group, isNew: applied.outcome === "made" });
+      else if (applied?.outcome === "hostRetiring") settle(retiringHost(name), null);
+      else settle(error ?? numbersUsedUp(name), null);
+    });
+  }
+
+  #initialConfigurationOf(name: string, members: readonly string[] | null): Configuration | RaftError {
+    const { running } = this.#root;
+    if (running === null) return notExecuted("closed", "the process is closing");
+    const { members: known, voters } = running.raft.configuration;
+    const placed = this.#parts.placer.initialVotersOf(name);
+    if (placed !== null && members !== null)
+      return invalid(
+        "members cannot be set, because the cluster has the option placement, and chooses each group's hosts: remove members",
+        { reason: "placed", option: "members" },
+      );
+    if (placed?.length === 0)
+      return notExecuted("overloaded", "no host can take a new group: add a host, or cancel a retirement");
+    const chosen = known.filter((each) =>
+      members === null ? (placed ?? voters).includes(each.id) : members.includes(each.name),
+    );
+    const missing = members?.find((member) => !known.some((each) => each.name === member));
+    if (missing !== undefined || chosen.length === 0)
+      return refused(
+        "unknownMember",
+        `${missing === undefined ? "members is empty" : `${missing} is not a member`}: the members are ${known.map((each) => each.name).join(", ")}`,
+      );
+    // A placeholder's ID will change when the process connects, so it could never act as a member of the new group.
+    const placeholder = chosen.find(({ id }) => isPlaceholder(id));
+    if (placeholder !== undefined)
+      return refused("unknownMember", `${placeholder.name} has not connected yet: start it, and try again`);
+    const sorted = chosen.toSorted((a, b) => (a.id < b.id ? -1 : 1));
+    return { ...NO_CONFIGURATION, voters: sorted.map(({ id }) => id), members: sorted, leases: this.#root.options.leases };
+  }
+
+  /** Removes a group and its data on all hosts. Settles once they have confirmed it (removal-confirmations.ts). */
+  remove(name: string, timeoutMs: number | undefined, settle: SettleRemoval): GiveUp | null {
+    const expiresAt = deadline(this.#root, timeoutMs);
+    const steps = new Steps();
+    return steps.start(() =>
+      this.#propose(encodeRemove(name), timeoutMs, (error, applied) => {
+        if (applied?.outcome !== "removed")
+          return settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
+        const { group, index } = applied;
+        const removal = { name, index, expiresAt };
+        steps.start(() => this.#parts.confirmations.wait(removal, (unconfirmed) => settle(null, true, { group, unconfirmed })));
+      }),
+    );
+  }
+
+  #propose(command: Uint8Array, timeoutMs: number | undefined, settle: Settle<Applied>): GiveUp | null {
+    return submitProposal(this.#root, command, timeoutMs, (error, proposed) =>
+      settle(error, proposed === null ? null : { ...decodeOutcome(proposed.result), index: proposed.index }),
+    );
+  }
+}
+
+/** Directs the abort of a call to its current step. Each step starts the next one from its callback. */
+class Steps {
+  #current: { giveUp: GiveUp | null } | null = null;
+
+  /** Returns the `GiveUp` of the whole call. */
+  start(submit: () => GiveUp | null): GiveUp {
+    // A step that completes synchronously starts the next one before `submit` returns, so it must become current first.
+    const step = { giveUp: null as GiveUp | null };
+    this.#current = step;
+    step.giveUp = submit();
+    return (code) => this.#current?.giveUp?.(code);
+  }
+}
+
+export function refused(code: "invalidArgument" | "unknownMember", message: string): RaftError {
+  return new RaftError(code, message, { outcome: "not-executed", retry: "never" });
+}
+
+export function retiringHost(name: string): RaftError {
+  const message = `the group "${name}" cannot be created on a host that is retiring: use another host`;
+  return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "elsewhere", reason: "hostRetiring" });
+}
+
+function numbersUsedUp(name: string): RaftError {
+  return notExecuted("overloaded", `the group "${name}" cannot be created: all group numbers are used up`);
+}

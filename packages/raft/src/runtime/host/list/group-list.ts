@@ -1,0 +1,242 @@
+/**
+ * The group list is the state machine of group 0, of which every process is a member. The command that creates a group includes
+ * its initial members, so they all start with the same configuration. A group's number is the log index of that command, and is
+ * therefore unique.
+ *
+ * The list also holds the inputs of the placement function (placement/placement.ts). One command replaces them all, but only if they
+ * are still at the revision that its proposer saw, so whatever the proposer has checked still holds.
+ *
+ * Commands: kind u8 (1 create, 2 remove), name text, and for create the configuration as a blob; or kind u8 (3 place), and a
+ * `PlacementAt`. Result: outcome u8, group u32.
+ * Each snapshot chunk: the list's index u64, count u32, then for each group: group u32, name text, configuration blob. Once a
+ * placement has been recorded, the first chunk ends with a `PlacementAt`.
+ */
+import { ByteReader, ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
+import type { Configuration } from "../../../core/membership/configuration.js";
+import { decodeConfiguration, MAX_MEMBERS } from "../../../core/membership/configuration-codec.js";
+import type { Index, MemberId } from "../../../core/types.js";
+import type { CommittedEntry, StateMachine } from "../../api/state-machine.js";
+import { flag, listOf, oneOf, optional, struct, text, u8, u64 } from "../../wire/fields.js";
+import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
+import { type GroupRecord, readGroup, writeGroup } from "../lifecycle/group-files.js";
+import { type PlacedHost, type Placement, STAGES } from "../placement/placement.js";
+import { isStandInOf } from "./stand-in.js";
+
+const CREATE = 1;
+const REMOVE = 2;
+const PLACE = 3;
+const GROUPS_PER_CHUNK = 500;
+/** More than the ways to choose three of 30 hosts. */
+const MAX_SHARED_CONFIGURATIONS = 4096;
+const MAX_GROUP = 2 ** 32 - 1;
+
+/** Results store the position in this array, so it may only grow at its end. */
+const OUTCOMES = [
+  "made",
+  "exists",
+  "removed",
+  "unknown",
+  "tooMany",
+  "malformed",
+  "recorded",
+  "superseded",
+  "hostRetiring",
+] as const;
+export type ListOutcome = (typeof OUTCOMES)[number];
+
+interface PlacementAt {
+  readonly revision: Index;
+  readonly placement: Placement | null;
+}
+
+/** A default zone can be as long as an address. */
+const placedHost = struct<PlacedHost>({ id: text(MAX_MEMBER_ID_BYTES), zone: text(256), isVoter: flag, stage: oneOf(STAGES) });
+const placementAt = struct<PlacementAt>({
+  revision: u64,
+  placement: optional(struct<Placement>({ replicas: u8, hosts: listOf(placedHost, MAX_MEMBERS, "hosts") })),
+});
+
+/** Replaces the placement if it is still at `revision`. Null ends it. */
+export function encodePlacement(revision: Index, placement: Placement | null): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(PLACE);
+  placementAt.write(writer, { revision, placement });
+  return writer.finish();
+}
+
+export function encodeCreate(name: string, founding: Configuration): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(CREATE);
+  writeGroup(writer, { name, founding });
+  return writer.finish();
+}
+
+export function encodeRemove(name: string): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(REMOVE);
+  writer.text(name);
+  return writer.finish();
+}
+
+/** A command that changes nothing in any release, because no group can have an empty name. */
+export function encodeNoChange(): Uint8Array {
+  return encodeRemove("");
+}
+
+export function decodeOutcome(result: Uint8Array): { readonly outcome: ListOutcome; readonly group: number } {
+  const reader = new ByteReader(result);
+  return { outcome: OUTCOMES[reader.u8()] ?? "malformed", group: reader.u32() };
+}
+
+export class GroupList implements StateMachine {
+  /** The list is small, and the host reads it without waiting for a restore. */
+  readonly keepDuringRestore = true;
+  readonly #byName = new Map<string, GroupRecord>();
+  readonly #byNumber = new Map<number, GroupRecord>();
+  /** The groups that were added or removed since `takeChanges`. */
+  readonly #changes: number[] = [];
+  /** Thousands of groups have the same initial members, and share one object for them. */
+  readonly #configurations = new Map<string, Configuration | null>();
+  /** Groups up to this number are in the list, or were removed. */
+  knownThrough: Index = 0;
+  /** No group was removed after this index. A snapshot does not record the exact one. */
+  lastRemoval: Index = 0;
+  /** Null while no number of replicas is recorded. */
+  placement: Placement | null = null;
+  /** The index at which `placement` last changed, or 0. */
+  placementRevision: Index = 0;
+
+  get size(): number {
+    return this.#byName.size;
+  }
+
+  get groups(): Iterable<GroupRecord> {
+    return this.#byName.values();
+  }
+
+  has(group: number): boolean {
+    return this.#byNumber.has(group);
+  }
+
+  get(group: number): GroupRecord | undefined {
+    return this.#byNumber.get(group);
+  }
+
+  /** Returns the groups that were added or removed since the last call. Only the reconciler may call it. */
+  takeChanges(): readonly number[] {
+    return this.#changes.splice(0);
+  }
+
+  /** Decodes a configuration, or returns the shared object for the same bytes. */
+  readonly #decode = (bytes: Uint8Array): Configuration | null => {
+    const key = bytes.join();
+    const configuration = this.#configurations.get(key) ?? decodeConfiguration(bytes);
+    if (this.#configurations.size === MAX_SHARED_CONFIGURATIONS) this.#configurations.clear();
+    this.#configurations.set(key, configuration);
+    return configuration;
+  };
+
+  #add(record: GroupRecord): void {
+    this.#byName.set(record.name, record);
+    this.#byNumber.set(record.group, record);
+    this.#changes.push(record.group);
+  }
+
+  /** Until the list has been applied up to a group's creation, the group's absence means nothing. */
+  hasRemoved(group: number): boolean {
+    return group <= this.knownThrough && !this.has(group);
+  }
+
+  find(name: string): GroupRecord | null {
+    return this.#byName.get(name) ?? null;
+  }
+
+  apply(entries: readonly CommittedEntry[]): readonly Uint8Array[] {
+    return entries.map(({ index, data }) => {
+      this.knownThrough = index;
+      const decoded = decoding(() => this.#execute(index, data));
+      return decoded.ok ? decoded.value : encodeOutcome("malformed", 0);
+    });
+  }
+
+  #execute(index: Index, data: Uint8Array): Uint8Array {
+    const reader = new ByteReader(data);
+    const kind = reader.u8();
+    if (kind === PLACE) return this.#place(index, reader);
+    if (kind === REMOVE) {
+      const name = reader.text(64);
+      reader.end();
+      const removed = this.#byName.get(name);
+      if (removed === undefined) return encodeOutcome("unknown", 0);
+      this.#byName.delete(name);
+      this.#byNumber.delete(removed.group);
+      this.#changes.push(removed.group);
+      this.lastRemoval = index;
+      return encodeOutcome("removed", removed.group);
+    }
+    if (kind !== CREATE) throw new DecodeError("has an unknown type");
+    const created = readGroup(reader, index, this.#decode);
+    reader.end();
+    const known = this.#byName.get(created.name);
+    if (known !== undefined) return encodeOutcome("exists", known.group);
+    if (created.founding.voters.length === 0 || created.name === "") throw new DecodeError("lists no members");
+    if (index > MAX_GROUP) return encodeOutcome("tooMany", 0);
+    if (!created.founding.voters.every((id) => this.#admits(id))) return encodeOutcome("hostRetiring", 0);
+    this.#add(created);
+    return encodeOutcome("made", index);
+  }
+
+  /** A creation can be so late that its host has already retired, and is no longer recorded at all. */
+  #admits(voter: MemberId): boolean {
+    return this.placement?.hosts.some(({ id, stage }) => stage === "active" && (id === voter || isStandInOf(voter, id))) ?? true;
+  }
+
+  #place(index: Index, reader: ByteReader): Uint8Array {
+    const { revision, placement } = placementAt.read(reader);
+    reader.end();
+    if (placement?.replicas === 0) throw new DecodeError("places no replicas");
+    if (revision !== this.placementRevision) return encodeOutcome("superseded", 0);
+    this.placement = placement;
+    this.placementRevision = index;
+    return encodeOutcome("recorded", 0);
+  }
+
+  snapshot(): Iterable<Uint8Array> {
+    return chunksOf([...this.#byName.values()], this.knownThrough, {
+      revision: this.placementRevision,
+      placement: this.placement,
+    });
+  }
+
+  restore(chunk: Uint8Array): void {
+    const reader = new ByteReader(chunk);
+    this.knownThrough = reader.u64();
+    this.lastRemoval = this.knownThrough;
+    for (let left = reader.u32(); left > 0; left -= 1) this.#add(readGroup(reader, reader.u32(), this.#decode));
+    if (reader.remaining > 0) ({ revision: this.placementRevision, placement: this.placement } = placementAt.read(reader));
+    reader.end();
+  }
+}
+
+/** An empty list has one chunk too, which carries its index. */
+function* chunksOf(groups: readonly GroupRecord[], knownThrough: Index, placed: PlacementAt): Iterable<Uint8Array> {
+  for (let from = 0; from === 0 || from < groups.length; from += GROUPS_PER_CHUNK) {
+    const some = groups.slice(from, from + GROUPS_PER_CHUNK);
+    const writer = new ByteWriter();
+    writer.u64(knownThrough);
+    writer.u32(some.length);
+    for (const record of some) {
+      writer.u32(record.group);
+      writeGroup(writer, record);
+    }
+    if (from === 0 && placed.revision > 0) placementAt.write(writer, placed);
+    yield writer.finish();
+  }
+}
+
+function encodeOutcome(outcome: ListOutcome, group: number): Uint8Array {
+  const writer = new ByteWriter(8);
+  writer.u8(OUTCOMES.indexOf(outcome));
+  writer.u32(group);
+  return writer.finish();
+}

@@ -1,0 +1,46 @@
+/**
+ * A group that is being restored has a stand-in as its only voter: a member that does not exist. The group therefore cannot elect a
+ * leader while it is empty or partly filled. The last write of the restore replaces the stand-in by the restoring host (fill-group.ts).
+ *
+ * The stand-in's ID has an empty name, which no host can have, and the incarnation of the restoring host, by which that host
+ * recognizes its own unfinished restore after a restart.
+ */
+import { type Configuration, type MemberRecord, NO_CONFIGURATION } from "../../../core/membership/configuration.js";
+import type { MemberId } from "../../../core/types.js";
+import type { Group } from "../../group/group.js";
+import { memberId, memberName } from "../../member-id.js";
+
+export function standInId(incarnation: bigint): MemberId {
+  return memberId("", incarnation);
+}
+
+function withoutName(host: MemberId): MemberId {
+  return host.slice(memberName(host).length);
+}
+
+export function isStandInOf(id: MemberId, host: MemberId): boolean {
+  return id === withoutName(host);
+}
+
+/** The initial configuration of a group that `host` restores. */
+export function standInFor(host: MemberRecord): Configuration {
+  return soleVoter({ ...host, id: withoutName(host.id) }, false);
+}
+
+export function hasStandIn({ voters }: Pick<Configuration, "voters">): boolean {
+  return voters.some((id) => memberName(id) === "");
+}
+
+export function soleVoter(member: MemberRecord, leases: boolean): Configuration {
+  return { ...NO_CONFIGURATION, voters: [member.id], members: [member], leases };
+}
+
+/** Whether this host began to restore the group, and has certainly not finished. Nobody can have written to such a group. */
+export function awaitsRestore({ founding, storage, running, isUp }: Group): boolean {
+  if (!isUp || running === null || storage === null || founding?.voters[0] !== standInId(storage.incarnation)) return false;
+  const { configuration, recovering, lastLogIndex, currentTerm, snapshot } = running.raft;
+  // The last write of a restore adds entries and raises the term. A member that is recovering may have lost that write.
+  const isUntouched = lastLogIndex === snapshot.lastIncludedIndex && currentTerm === snapshot.lastIncludedTerm;
+  // A finished group looks untouched too once its whole log is compacted, but its snapshot then lists real voters.
+  return recovering === null && isUntouched && (lastLogIndex === 0 || hasStandIn(configuration));
+}
