@@ -295,8 +295,12 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     return this.#reconciler.unstarted();
   }
 
-  get closedReports(): ReadonlyMap<number, GroupReport> {
-    return this.#local.closedReports;
+  get closedReports(): Iterable<GroupReport> {
+    return this.#phases.closedReports();
+  }
+
+  closedReportOf(group: number): GroupReport | null {
+    return this.#phases.closedReportOf(group);
   }
 
   startFailureOf(group: number): string | null {

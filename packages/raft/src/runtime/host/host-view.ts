@@ -21,7 +21,9 @@ export interface HostView {
   /** The node of a group that this host has opened. */
   nodeOf(group: number): Group | undefined;
   /** What this host knew of each group that it has closed as a former member. */
-  readonly closedReports: ReadonlyMap<number, GroupReport>;
+  readonly closedReports: Iterable<GroupReport>;
+  /** Null if the group is not among `closedReports`. */
+  closedReportOf(group: number): GroupReport | null;
   /** The groups that this host should run, but whose last attempt to start has failed. */
   readonly unstarted: Iterable<GroupRecord>;
   /** Why the last attempt to start a group has failed. Null if it is not among `unstarted`. */

@@ -213,7 +213,7 @@ test("a host that missed the move does not report itself as a running voter once
   for (const _ of ["closes the group", "finds it closed"]) {
     world.restart("a");
     world.awaitClosed("a");
-    expect([...world.at("a").host.closedReports.values()]).toMatchObject([{ isRunning: false }]);
+    expect([...world.at("a").host.closedReports]).toMatchObject([{ isRunning: false }]);
   }
 });
 

@@ -202,7 +202,7 @@ describe.each(KINDS)("a closed group whose state is %s", (_kind, pathOf) => {
     else expect(node.removal?.reason).toBe("groupNotFound");
     world.run(5000);
     const { host } = world.at("a");
-    expect([host.find("g"), host.closedReports.size, world.filesOf("a", /^groups\/.{8}[./]/)]).toEqual([null, 0, []]);
+    expect([host.find("g"), [...host.closedReports].length, world.filesOf("a", /^groups\/.{8}[./]/)]).toEqual([null, 0, []]);
     world.fill("a", "g", 1, ["a"]);
     world.restart("a");
     expect([world.values("a", "g"), world.warnings("a")]).toEqual([[1], ""]);
@@ -218,7 +218,7 @@ test("the cluster moves groups away and back, and the hosts close and reopen the
   world.run(15_000);
   world.restart("a");
   for (const name of "abcdef") expect(opened(name)).toEqual(world.groupsOn(name).toSorted());
-  expect(world.at("a").host.closedReports.size).toBeGreaterThan(0);
+  expect([...world.at("a").host.closedReports].length).toBeGreaterThan(0);
 
   for (const name of "def") world.retire(name);
   world.settle();

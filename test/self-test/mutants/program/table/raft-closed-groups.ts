@@ -122,7 +122,7 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
     {
       id: "CG17",
       title: "a former member no longer reports where its group went",
-      find: ", ...closedReports.values()]",
+      find: ", ...closedReports]",
       replace: "]",
       caughtBy: { file: CLOSED, test: "still reports where the group went" },
     },

@@ -38,13 +38,14 @@ export class HostWarnings {
 
   /** The shared log cannot drop old segments, because it cannot copy a stopped group's entries out of them. */
   logIsPinned(group: number, bytes: number, why: string): void {
-    const { root, closedReports } = this.#host;
+    const { root } = this.#host;
     const list = listOf(root);
     const name = this.#host.nodeOf(group)?.name ?? (list === "notStarted" ? undefined : list.get(group)?.name) ?? group;
     // A closed group is healthy on other hosts, so removing it would destroy data.
-    const [kind, remedy] = closedReports.has(group)
-      ? ["closed", "check the disk and restart this host, which then repairs its log"]
-      : ["stopped", "fix the group's state machine and restart this host, or call host.removeGroup"];
+    const [kind, remedy] =
+      this.#host.closedReportOf(group) !== null
+        ? ["closed", "check the disk and restart this host, which then repairs its log"]
+        : ["stopped", "fix the group's state machine and restart this host, or call host.removeGroup"];
     root.warning(
       `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the ${kind} group "${name}" cannot be read (${why}): ${remedy}`,
     );

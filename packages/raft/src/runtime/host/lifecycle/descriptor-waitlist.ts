@@ -6,8 +6,7 @@ import type { Clock } from "../../ports.js";
 import { type Timer, Timers } from "../../timers.js";
 import { cannotStartText, RETRY_MICROS } from "../host-view.js";
 import { type DescriptorReserve, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
-import type { GroupRecord } from "./group-files.js";
-import type { GroupPhases, OnDisk, Start } from "./group-phases.js";
+import { type GroupPhases, hasNode, type Start } from "./group-phases.js";
 
 interface Parts {
   readonly clock: Clock;
@@ -30,8 +29,8 @@ export class DescriptorWaitlist {
     this.#nextPoll = this.#timers.create();
   }
 
-  add(record: GroupRecord, hadOnDisk: OnDisk): void {
-    this.#parts.phases.enter(record.group, { is: "lacksDescriptors", record, hadOnDisk, failure: LACKS_DESCRIPTORS });
+  add(start: Start): void {
+    this.#parts.phases.enter(start.record.group, { ...start, is: "lacksDescriptors", failure: LACKS_DESCRIPTORS });
     this.#nextPoll.startIfIdle(RETRY_MICROS, () => this.#poll());
   }
 
@@ -43,7 +42,7 @@ export class DescriptorWaitlist {
       .filter((start) => !hasWaited(start) && phases.of(start.record.group).is === "lacksDescriptors")
       .map(({ record }) => record);
     if (added.length > 0) warn(cannotStartText(added, LACKS_DESCRIPTORS));
-    if (batch.some((start) => hasWaited(start) && phases.of(start.record.group).is === "open")) this.#poll();
+    if (batch.some((start) => hasWaited(start) && hasNode(phases.of(start.record.group)))) this.#poll();
   }
 
   close(): void {

@@ -21,7 +21,7 @@ import type { GroupCensus } from "../health/group-census.js";
 import { electionTimeouts, groupsText, placementOf, type Root } from "../host-view.js";
 import { reportOf } from "../locating/group-reports.js";
 import { type GroupFile, markClosed } from "./group-files.js";
-import { CLOSED, type GroupPhases } from "./group-phases.js";
+import type { GroupPhases } from "./group-phases.js";
 import type { GroupStarter } from "./group-starter.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import type { Reopenings } from "./reopenings.js";
@@ -109,8 +109,8 @@ export class GroupCloser<Machine extends StateMachine> {
       if (isStopped() || !this.#isDue(node)) continue;
       const closedWith = { ...reportOf(node), isRunning: false };
       this.#silentSince.delete(node);
-      phases.enter(record.group, CLOSED);
-      const nextRequestId = yield* call<number>((done) => local.unload(hosted, closedWith, (next) => done(null, next)));
+      phases.enter(record.group, { is: "closed", report: closedWith });
+      const nextRequestId = yield* call<number>((done) => local.unload(hosted, (next) => done(null, next)));
       directory()?.closeGroup(record.group, nextRequestId);
       files.push({ record, closedWith });
     }

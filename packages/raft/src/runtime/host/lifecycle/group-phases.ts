@@ -8,12 +8,14 @@
  *                           └────────────────────────────────────────┘
  *
  * The diagram shows the usual paths, and `NEXT_PHASES` has all of them. reconciler.ts moves a group up to `queued`, and
- * group-starter.ts from there to `open`, with descriptor-waitlist.ts for `lacksDescriptors`. group-closer.ts moves it to `closed`. A
- * group that is removed from the list returns to `absent` from any phase. Any other transition violates an invariant.
+ * group-starter.ts from there to `open`, with descriptor-waitlist.ts for `lacksDescriptors`. group-closer.ts moves it to `closed`, and
+ * on its way back it passes through `reopening` just before `open`. A group that is removed from the list returns to `absent` from any
+ * phase. Any other transition violates an invariant.
  *
  * A new phase also needs a look at `onDiskIn` and `hasNode` below, and at the lists of phases in reconciler.ts.
  */
 import { invariant } from "../../../core/invariants.js";
+import type { GroupReport } from "../../wire/notes.js";
 import type { GroupRecord } from "./group-files.js";
 
 /** What the directory may hold of a group. `leftovers` are a folder or entries in the log, without the group's file. */
@@ -26,6 +28,8 @@ export interface Start {
   readonly hadOnDisk: OnDisk;
   /** Why the last attempt failed. Null if there was none. */
   readonly failure: string | null;
+  /** The report of a closed group that is being reopened. Null for any other group. */
+  readonly report: GroupReport | null;
 }
 
 export type Phase =
@@ -47,12 +51,14 @@ export type Phase =
   | ({ readonly is: "lacksDescriptors" } & Start)
   /** Startup has found its file and given it a node, but the list has not reached it yet. */
   | { readonly is: "openUnlisted" }
+  /** It was closed, and its new node has not loaded the log. The group stays here if that fails. */
+  | { readonly is: "reopening"; readonly report: GroupReport }
   /** It has a node, which follows its own lifecycle from now on (group/lifecycle.ts), even if it fails. */
   | { readonly is: "open" }
-  /** The host is a former member, and keeps only the group's files and its part of the log. */
-  | { readonly is: "closed" }
+  /** The host is a former member, and keeps only the group's files and its part of the log. `report` is what it knew last. */
+  | { readonly is: "closed"; readonly report: GroupReport }
   /** Startup has found it closed, but the list has not reached it yet. */
-  | { readonly is: "closedUnlisted" };
+  | { readonly is: "closedUnlisted"; readonly report: GroupReport };
 
 type PhaseName = Phase["is"];
 
@@ -62,7 +68,8 @@ const NEXT_PHASES: Readonly<Record<PhaseName, readonly PhaseName[]>> = {
   stored: ["queued", "absent"],
   queued: ["writingFile", "retrying", "closed", "absent"],
   writingFile: ["loading", "retrying", "closed", "absent"],
-  loading: ["open", "queued", "lacksDescriptors", "absent"],
+  loading: ["open", "reopening", "queued", "lacksDescriptors", "absent"],
+  reopening: ["open", "absent"],
   retrying: ["queued", "absent"],
   lacksDescriptors: ["queued", "absent"],
   // A restore loads its group a second time. Startup gives every stored group a node before it knows which lack descriptors.
@@ -75,7 +82,6 @@ const NEXT_PHASES: Readonly<Record<PhaseName, readonly PhaseName[]>> = {
 export const ABSENT: Phase = { is: "absent" };
 /** Nearly all groups are open, and share this object. */
 export const OPEN: Phase = { is: "open" };
-export const CLOSED: Phase = { is: "closed" };
 
 type IndexedName = Exclude<PhaseName, "absent" | "open">;
 type StartName = Extract<Phase, Start>["is"];
@@ -102,6 +108,19 @@ export class GroupPhases {
   failureOf(group: number): string | null {
     const phase = this.of(group);
     return isStarting(phase) ? phase.failure : null;
+  }
+
+  /** What this host knew of a group when it closed it. Null unless the group is closed, or has yet to load its log again. */
+  closedReportOf(group: number): GroupReport | null {
+    return reportIn(this.of(group));
+  }
+
+  *closedReports(): Iterable<GroupReport> {
+    for (const groups of this.#indexes.values())
+      for (const group of groups) {
+        const report = this.closedReportOf(group);
+        if (report !== null) yield report;
+      }
   }
 
   /** The groups that are not absent. */
@@ -140,10 +159,14 @@ export function onDiskIn(phase: Phase): OnDisk {
   return phase.is === "stored" ? "leftovers" : "file";
 }
 
+export function reportIn(phase: Phase): GroupReport | null {
+  return "report" in phase ? phase.report : null;
+}
+
 export function isClosed({ is }: Phase): boolean {
   return is === "closed" || is === "closedUnlisted";
 }
 
 export function hasNode({ is }: Phase): boolean {
-  return is === "loading" || is === "openUnlisted" || is === "open";
+  return is === "loading" || is === "openUnlisted" || is === "reopening" || is === "open";
 }

@@ -16,7 +16,7 @@ import { hasStandIn } from "../list/stand-in.js";
 import { type DescriptorReserve, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
 import { DescriptorWaitlist } from "./descriptor-waitlist.js";
 import { type GroupRecord, groupFileOf, writeGroupFiles } from "./group-files.js";
-import { CLOSED, type GroupPhases, type OnDisk, OPEN, type Start } from "./group-phases.js";
+import { type GroupPhases, OPEN, type Start } from "./group-phases.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import type { Reopenings } from "./reopenings.js";
 
@@ -77,7 +77,7 @@ export class GroupStarter<Machine extends StateMachine> {
     if (hosted === undefined) return;
     // A group that cannot be recovered must never start. It gets a new node, which reports why it cannot be opened.
     if (directory()?.refuses(group) === true) local.add(hosted.record);
-    else this.#postpone(hosted, "file");
+    else this.#postpone(hosted, startOfStored(hosted.record));
   }
 
   /** Returns once none of these groups is in a batch, which writes its file and adds it to the directory. */
@@ -139,7 +139,7 @@ export class GroupStarter<Machine extends StateMachine> {
     const hosted = yield* this.#load(start);
     if (hosted === null) return;
     if (reserve.allows(hosted.node)) return this.#open(hosted);
-    this.#postpone(hosted, start.hadOnDisk);
+    this.#postpone(hosted, start);
     // The next startup opens the groups with a file first, and one that has never run must not take the place of one that has.
     // Safety does not depend on this, so an error is ignored.
     if (start.hadOnDisk !== "file") yield* perform((done) => disk.remove(groupFileOf(start.record.group), () => done(null)));
@@ -147,7 +147,7 @@ export class GroupStarter<Machine extends StateMachine> {
 
   *#reload({ node, record }: HostedGroup<Machine>): Task<void> {
     yield* perform((done) => node.close(() => done(null)));
-    const hosted = yield* this.#load({ record, hadOnDisk: "file", failure: null });
+    const hosted = yield* this.#load(startOfStored(record));
     if (hosted !== null) this.#open(hosted);
   }
 
@@ -180,7 +180,8 @@ export class GroupStarter<Machine extends StateMachine> {
   /** The batch does not wait for this, because restoring a snapshot can take long. */
   #open(hosted: HostedGroup<Machine>): void {
     const { phases, local, reopenings } = this.#parts;
-    phases.enter(hosted.record.group, OPEN);
+    const report = phases.closedReportOf(hosted.record.group);
+    phases.enter(hosted.record.group, report === null ? OPEN : { is: "reopening", report });
     reopenings.succeeded(hosted.record.group);
     runTask(
       () => local.open(hosted),
@@ -189,10 +190,10 @@ export class GroupStarter<Machine extends StateMachine> {
   }
 
   #dropNode(hosted: HostedGroup<Machine>, failure: string): void {
-    const { local } = this.#parts;
-    const report = local.closedReports.get(hosted.record.group);
+    const { phases, local } = this.#parts;
+    const wasClosed = phases.closedReportOf(hosted.record.group) !== null;
     // The program may hold the node of a closed group, and its calls must keep waiting for the next attempt.
-    if (report !== undefined && !local.isClosed && !hosted.node.hasStopped) return local.unload(hosted, report, () => undefined);
+    if (wasClosed && !local.isClosed && !hosted.node.hasStopped) return local.unload(hosted, () => undefined);
     local.forget(hosted);
     // Its state machine may be open.
     hosted.node.close(() => undefined);
@@ -203,14 +204,13 @@ export class GroupStarter<Machine extends StateMachine> {
 
   /** Delays those groups of a failed batch that it has left unfinished. One that was closed waits for a further message. */
   #retryLater(batch: readonly Start[], failure: string): void {
-    const { clock, phases, local, reopenings, warn } = this.#parts;
+    const { clock, phases, reopenings, warn } = this.#parts;
     const failed = batch.filter(({ record }) => ["writingFile", "queued"].includes(phases.of(record.group).is));
     if (failed.length === 0) return;
     for (const start of failed) {
-      const { group } = start.record;
-      const wasClosed = local.closedReports.has(group);
-      if (wasClosed) reopenings.failed(group, clock.now());
-      phases.enter(group, wasClosed ? CLOSED : { ...start, is: "retrying", failure });
+      const { record, report } = start;
+      if (report !== null) reopenings.failed(record.group, clock.now());
+      phases.enter(record.group, report === null ? { ...start, is: "retrying", failure } : { is: "closed", report });
     }
     this.#retry.startIfIdle(RETRY_MICROS, () => {
       for (const start of phases.startsIn("retrying")) phases.enter(start.record.group, { ...start, is: "queued" });
@@ -219,10 +219,14 @@ export class GroupStarter<Machine extends StateMachine> {
     warn(`${cannotStartText(recordsOf(failed), failure)}; retrying`);
   }
 
-  #postpone(hosted: HostedGroup<Machine>, hadOnDisk: OnDisk): void {
-    this.#waitlist.add(hosted.record, hadOnDisk);
+  #postpone(hosted: HostedGroup<Machine>, start: Start): void {
+    this.#waitlist.add(start);
     this.#dropNode(hosted, LACKS_DESCRIPTORS);
   }
+}
+
+function startOfStored(record: GroupRecord): Start {
+  return { record, hadOnDisk: "file", failure: null, report: null };
 }
 
 function recordsOf(starts: readonly Start[]): readonly GroupRecord[] {

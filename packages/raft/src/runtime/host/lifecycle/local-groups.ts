@@ -8,13 +8,12 @@ import type { Group } from "../../group/group.js";
 import { groupRemoved } from "../../group/outcomes.js";
 import type { FindGroup } from "../../process/data-directory.js";
 import { perform, type Task } from "../../task.js";
-import type { GroupReport } from "../../wire/notes.js";
 import type { GroupCensus } from "../health/group-census.js";
 import { listOf, ownIdOf, type Root } from "../host-view.js";
 import { standInId } from "../list/stand-in.js";
 import { ForeignNodes, type HoldWeakly } from "./foreign-nodes.js";
 import { type GroupRecord, markerFileOf } from "./group-files.js";
-import type { GroupPhases } from "./group-phases.js";
+import { type GroupPhases, OPEN } from "./group-phases.js";
 import { OpenWaiters } from "./open-waiters.js";
 import type { RemovalMarkers } from "./removal-markers.js";
 
@@ -50,8 +49,6 @@ export class LocalGroups<Machine extends StateMachine> {
   readonly #byNumber = new Map<number, HostedGroup<Machine>>();
   /** After a restart, a removed group and its successor can both be open until the list has caught up. The newer one has the name. */
   readonly #byName = new Map<string, HostedGroup<Machine>>();
-  /** What this host knew of each group that it has closed. The report stays until the group has loaded its log again. */
-  readonly closedReports = new Map<number, GroupReport>();
   /** Computed on first use, because the directory's incarnation is not known before. */
   #ownStandIn: MemberId | undefined;
   #isClosed = false;
@@ -101,7 +98,7 @@ export class LocalGroups<Machine extends StateMachine> {
 
   /** False if the group's node is `joining` until it has loaded its log. */
   startsAsMember(record: GroupRecord): boolean {
-    return !this.closedReports.has(record.group) && this.isInitialMember(record);
+    return this.#parts.phases.closedReportOf(record.group) === null && this.isInitialMember(record);
   }
 
   /** The host that restores a group counts too, although the group lists only its stand-in (../list/stand-in.ts). */
@@ -169,8 +166,7 @@ export class LocalGroups<Machine extends StateMachine> {
   }
 
   /** Turns the replica of a former member into a foreign node. See `Group.unload` for `done`. */
-  unload(hosted: HostedGroup<Machine>, report: GroupReport, done: (nextRequestId: number) => void): void {
-    this.closedReports.set(hosted.record.group, report);
+  unload(hosted: HostedGroup<Machine>, done: (nextRequestId: number) => void): void {
     this.forget(hosted);
     this.foreign.adopt(hosted.node);
     hosted.node.unload(done);
@@ -185,7 +181,6 @@ export class LocalGroups<Machine extends StateMachine> {
 
   /** Hides and stops a group that was removed. Returns its node, which must still be closed. */
   end(group: number): Group<Machine> | null {
-    this.closedReports.delete(group);
     const hosted = this.#byNumber.get(group);
     if (hosted === undefined) return null;
     hosted.state = "ending";
@@ -196,11 +191,12 @@ export class LocalGroups<Machine extends StateMachine> {
 
   /** Never throws: a group that fails to open keeps its node with a `refusal`, and does not affect the others. */
   *open(hosted: HostedGroup<Machine>): Task<void> {
+    const { phases } = this.#parts;
     const { node, record } = hosted;
     if (this.isClosed || hosted.state === "ending") return;
     yield* perform((done) =>
       node.open((error) => {
-        if (node.running !== null) this.closedReports.delete(record.group);
+        if (node.running !== null && phases.of(record.group).is === "reopening") phases.enter(record.group, OPEN);
         if (hosted.state === "opening") {
           hosted.state = "open";
           hosted.refusal = error?.message ?? null;

@@ -19,7 +19,7 @@ import type { GroupList } from "../list/group-list.js";
 import type { DescriptorReserve } from "./descriptor-reserve.js";
 import { GroupCloser } from "./group-closer.js";
 import { type GroupRecord, readGroupFiles } from "./group-files.js";
-import { ABSENT, CLOSED, type GroupPhases, hasNode, isClosed, isStarting, OPEN, onDiskIn, type Phase } from "./group-phases.js";
+import { ABSENT, type GroupPhases, hasNode, isClosed, isStarting, OPEN, onDiskIn, type Phase, reportIn } from "./group-phases.js";
 import { GroupRemover, type Remains } from "./group-remover.js";
 import { GroupStarter } from "./group-starter.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
@@ -74,10 +74,11 @@ export class Reconciler<Machine extends StateMachine> {
     markers.load(found.markers);
     const closed = new Map<number, () => Task<void>>();
     for (const { record, closedWith } of found.files) {
-      this.#phases.enter(record.group, { is: closedWith === null ? "openUnlisted" : "closedUnlisted" });
-      if (closedWith === null) continue;
-      local.closedReports.set(record.group, closedWith);
-      closed.set(record.group, () => local.findClosed(record, find));
+      this.#phases.enter(
+        record.group,
+        closedWith === null ? { is: "openUnlisted" } : { is: "closedUnlisted", report: closedWith },
+      );
+      if (closedWith !== null) closed.set(record.group, () => local.findClosed(record, find));
     }
     for (const group of found.folders) this.#noteLeftovers(group);
     const nodes = found.files.filter(({ closedWith }) => closedWith === null).map(({ record }) => local.add(record).node);
@@ -209,7 +210,8 @@ function phaseAfter(step: Step, phase: Phase, record: GroupRecord | undefined): 
   // The group was removed, or the host has nothing of it.
   if (record === undefined) return ABSENT;
   if (phase.is === "openUnlisted") return OPEN;
-  if (phase.is === "closedUnlisted" && step === "none") return CLOSED;
+  if (phase.is === "closedUnlisted" && step === "none") return { ...phase, is: "closed" };
   // The rules say `open` until the group has a node, but the starter already has it.
-  return step === "open" && !isStarting(phase) ? { is: "queued", record, hadOnDisk: onDiskIn(phase), failure: null } : phase;
+  if (step !== "open" || isStarting(phase)) return phase;
+  return { is: "queued", record, hadOnDisk: onDiskIn(phase), failure: null, report: reportIn(phase) };
 }

@@ -144,7 +144,7 @@ export class GroupLocator {
   #judge({ group, founding }: GroupRecord, survey: SurveyProgress, isSurveyFresh: boolean): Verdict {
     const { root } = this.#host;
     const node = this.#host.nodeOf(group);
-    const own = this.#host.closedReports.get(group) ?? (node === undefined ? null : reportOf(node));
+    const own = this.#host.closedReportOf(group) ?? (node === undefined ? null : reportOf(node));
     // A host that has never held the group knows only its initial voters. The index -1 lets any real report win.
     const initial = { group, isRunning: true, lastIndex: -1, lastTerm: 0, voters: founding.voters, votersOutgoing: [] };
     const report = laterOf(this.#cache.reportOn(group), own !== null && own.voters.length > 0 ? own : initial);

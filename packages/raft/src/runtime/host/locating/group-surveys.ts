@@ -142,12 +142,12 @@ export class GroupSurveys {
   #allOwnReports(): GroupReport[] {
     const { groups, unstarted, closedReports } = this.#host;
     const others = [...Array.from(groups, ({ node }) => reportOf(node)), ...Array.from(unstarted, reportOfUnstarted)];
-    return [...others.filter(({ group }) => !closedReports.has(group)), ...closedReports.values()];
+    return [...others.filter(({ group }) => this.#host.closedReportOf(group) === null), ...closedReports];
   }
 
   #ownReportOn(group: number): GroupReport | null {
-    const closed = this.#host.closedReports.get(group);
-    if (closed !== undefined) return closed;
+    const closed = this.#host.closedReportOf(group);
+    if (closed !== null) return closed;
     const node = this.#host.nodeOf(group);
     if (node !== undefined) return reportOf(node);
     const list = listOf(this.#host.root);
