@@ -6,10 +6,13 @@
  * The list also holds the inputs of the placement function (placement/placement.ts). One command replaces them all, but only if they
  * are still at the revision that its proposer saw, so whatever the proposer has checked still holds.
  *
- * Commands: kind u8 (1 create, 2 remove), name text, and for create the configuration as a blob; or kind u8 (3 place), and a
- * `PlacementAt`. Result: outcome u8, group u32.
+ * A group that is being removed (removals.ts) is no longer listed: only its name stays taken, until the group is *freed*.
+ *
+ * Commands: kind u8 (1 create, 2 remove at once, 4 begin to remove), name text, and for create the configuration as a blob; kind u8
+ * (3 place), and a `PlacementAt`; or kind u8 (5 free), and a u32 for each group. Result: outcome u8, group u32.
  * Each snapshot chunk: the list's index u64, count u32, then for each group: group u32, name text, configuration blob. Once a
- * placement has been recorded, the first chunk ends with a `PlacementAt`.
+ * placement has been recorded, the first chunk ends with a `PlacementAt`. A chunk of any other state has `SECTION` and the kind u8 of
+ * the command that creates that state after the index, and exists only if there is such state. Kind 4 continues with count and groups.
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
 import type { Configuration } from "../../../core/membership/configuration.js";
@@ -25,6 +28,10 @@ import { isStandInOf } from "./stand-in.js";
 const CREATE = 1;
 const REMOVE = 2;
 const PLACE = 3;
+const BEGIN_REMOVAL = 4;
+const FREE = 5;
+/** No chunk has this many groups. */
+const SECTION = 2 ** 32 - 1;
 const GROUPS_PER_CHUNK = 500;
 /** More than the ways to choose three of 30 hosts. */
 const MAX_SHARED_CONFIGURATIONS = 4096;
@@ -41,6 +48,7 @@ const OUTCOMES = [
   "recorded",
   "superseded",
   "hostRetiring",
+  "removing",
 ] as const;
 export type ListOutcome = (typeof OUTCOMES)[number];
 
@@ -71,10 +79,27 @@ export function encodeCreate(name: string, founding: Configuration): Uint8Array 
   return writer.finish();
 }
 
+/** Frees a listed group at once, although it may still serve. It is the only removal that release 0.13.0 can apply. */
 export function encodeRemove(name: string): Uint8Array {
+  return encodeNamed(REMOVE, name);
+}
+
+export function encodeBeginRemoval(name: string): Uint8Array {
+  return encodeNamed(BEGIN_REMOVAL, name);
+}
+
+function encodeNamed(kind: number, name: string): Uint8Array {
   const writer = new ByteWriter();
-  writer.u8(REMOVE);
+  writer.u8(kind);
   writer.text(name);
+  return writer.finish();
+}
+
+/** Frees those of `groups` that are being removed. */
+export function encodeFree(groups: readonly number[]): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(FREE);
+  for (const group of groups) writer.u32(group);
   return writer.finish();
 }
 
@@ -93,13 +118,16 @@ export class GroupList implements StateMachine {
   readonly keepDuringRestore = true;
   readonly #byName = new Map<string, GroupRecord>();
   readonly #byNumber = new Map<number, GroupRecord>();
+  /** The groups that are being removed. They are in neither of the maps above. */
+  readonly #removing = new Map<number, GroupRecord>();
+  readonly #removingByName = new Map<string, GroupRecord>();
   /** The groups that were added or removed since `takeChanges`. */
   readonly #changes: number[] = [];
   /** Thousands of groups have the same initial members, and share one object for them. */
   readonly #configurations = new Map<string, Configuration | null>();
   /** Groups up to this number are in the list, or were removed. */
   knownThrough: Index = 0;
-  /** No group was removed after this index. A snapshot does not record the exact one. */
+  /** No group was freed after this index. A snapshot does not record the exact one. */
   lastRemoval: Index = 0;
   /** Null while no number of replicas is recorded. */
   placement: Placement | null = null;
@@ -142,7 +170,32 @@ export class GroupList implements StateMachine {
     this.#changes.push(record.group);
   }
 
-  /** Until the list has been applied up to a group's creation, the group's absence means nothing. */
+  #addRemoving(record: GroupRecord): void {
+    this.#removing.set(record.group, record);
+    this.#removingByName.set(record.name, record);
+    this.#changes.push(record.group);
+  }
+
+  /** The groups that are being removed, by number. */
+  get removing(): ReadonlyMap<number, GroupRecord> {
+    return this.#removing;
+  }
+
+  isRemoving(group: number): boolean {
+    return this.#removing.has(group);
+  }
+
+  /** Whether a group has this name, even one that is being removed. */
+  isTaken(name: string): boolean {
+    return this.#byName.has(name) || this.#removingByName.has(name);
+  }
+
+  /** Whether a group's removal has finished, so that its data may be deleted. */
+  hasFreed(group: number): boolean {
+    return this.hasRemoved(group) && !this.isRemoving(group);
+  }
+
+  /** True as soon as a removal has begun. Until the list has been applied up to a group's creation, the group's absence means nothing. */
   hasRemoved(group: number): boolean {
     return group <= this.knownThrough && !this.has(group);
   }
@@ -163,27 +216,50 @@ export class GroupList implements StateMachine {
     const reader = new ByteReader(data);
     const kind = reader.u8();
     if (kind === PLACE) return this.#place(index, reader);
-    if (kind === REMOVE) {
-      const name = reader.text(64);
-      reader.end();
-      const removed = this.#byName.get(name);
-      if (removed === undefined) return encodeOutcome("unknown", 0);
-      this.#byName.delete(name);
-      this.#byNumber.delete(removed.group);
-      this.#changes.push(removed.group);
-      this.lastRemoval = index;
-      return encodeOutcome("removed", removed.group);
-    }
+    if (kind === REMOVE || kind === BEGIN_REMOVAL) return this.#remove(index, kind, reader);
+    if (kind === FREE) return this.#free(index, reader);
     if (kind !== CREATE) throw new DecodeError("has an unknown type");
     const created = readGroup(reader, index, this.#decode);
     reader.end();
     const known = this.#byName.get(created.name);
     if (known !== undefined) return encodeOutcome("exists", known.group);
+    const removing = this.#removingByName.get(created.name);
+    if (removing !== undefined) return encodeOutcome("removing", removing.group);
     if (created.founding.voters.length === 0 || created.name === "") throw new DecodeError("lists no members");
     if (index > MAX_GROUP) return encodeOutcome("tooMany", 0);
     if (!created.founding.voters.every((id) => this.#admits(id))) return encodeOutcome("hostRetiring", 0);
     this.#add(created);
     return encodeOutcome("made", index);
+  }
+
+  #remove(index: Index, kind: number, reader: ByteReader): Uint8Array {
+    const name = reader.text(64);
+    reader.end();
+    const removing = this.#removingByName.get(name);
+    if (removing !== undefined) return encodeOutcome("removing", removing.group);
+    const record = this.#byName.get(name);
+    if (record === undefined) return encodeOutcome("unknown", 0);
+    this.#byName.delete(name);
+    this.#byNumber.delete(record.group);
+    if (kind === BEGIN_REMOVAL) {
+      this.#addRemoving(record);
+      return encodeOutcome("removing", record.group);
+    }
+    this.#changes.push(record.group);
+    this.lastRemoval = index;
+    return encodeOutcome("removed", record.group);
+  }
+
+  #free(index: Index, reader: ByteReader): Uint8Array {
+    const groups: number[] = [];
+    while (reader.remaining > 0) groups.push(reader.u32());
+    for (const { group, name } of groups.flatMap((each) => this.#removing.get(each) ?? [])) {
+      this.#removing.delete(group);
+      this.#removingByName.delete(name);
+      this.#changes.push(group);
+      this.lastRemoval = index;
+    }
+    return encodeOutcome("removed", 0);
   }
 
   /** A creation can be so late that its host has already retired, and is no longer recorded at all. */
@@ -202,9 +278,11 @@ export class GroupList implements StateMachine {
   }
 
   snapshot(): Iterable<Uint8Array> {
-    return chunksOf([...this.#byName.values()], this.knownThrough, {
-      revision: this.placementRevision,
-      placement: this.placement,
+    return chunksOf({
+      knownThrough: this.knownThrough,
+      groups: [...this.#byName.values()],
+      placed: { revision: this.placementRevision, placement: this.placement },
+      removing: [...this.#removing.values()],
     });
   }
 
@@ -212,25 +290,58 @@ export class GroupList implements StateMachine {
     const reader = new ByteReader(chunk);
     this.knownThrough = reader.u64();
     this.lastRemoval = this.knownThrough;
-    for (let left = reader.u32(); left > 0; left -= 1) this.#add(readGroup(reader, reader.u32(), this.#decode));
+    const count = reader.u32();
+    if (count === SECTION) this.#restoreSection(reader.u8(), reader);
+    else for (const record of this.#readGroups(reader, count)) this.#add(record);
     if (reader.remaining > 0) ({ revision: this.placementRevision, placement: this.placement } = placementAt.read(reader));
     reader.end();
   }
+
+  #restoreSection(kind: number, reader: ByteReader): void {
+    if (kind === BEGIN_REMOVAL) for (const record of this.#readGroups(reader, reader.u32())) this.#addRemoving(record);
+    else throw new DecodeError("has an unknown section");
+  }
+
+  *#readGroups(reader: ByteReader, count: number): Iterable<GroupRecord> {
+    for (let left = count; left > 0; left -= 1) yield readGroup(reader, reader.u32(), this.#decode);
+  }
+}
+
+/** A copy of the list's state, which later commands do not change. */
+interface Contents {
+  readonly knownThrough: Index;
+  readonly groups: readonly GroupRecord[];
+  readonly placed: PlacementAt;
+  readonly removing: readonly GroupRecord[];
 }
 
 /** An empty list has one chunk too, which carries its index. */
-function* chunksOf(groups: readonly GroupRecord[], knownThrough: Index, placed: PlacementAt): Iterable<Uint8Array> {
+function* chunksOf({ knownThrough, groups, placed, removing }: Contents): Iterable<Uint8Array> {
   for (let from = 0; from === 0 || from < groups.length; from += GROUPS_PER_CHUNK) {
-    const some = groups.slice(from, from + GROUPS_PER_CHUNK);
     const writer = new ByteWriter();
     writer.u64(knownThrough);
-    writer.u32(some.length);
-    for (const record of some) {
-      writer.u32(record.group);
-      writeGroup(writer, record);
-    }
+    writeGroups(writer, groups.slice(from, from + GROUPS_PER_CHUNK));
     if (from === 0 && placed.revision > 0) placementAt.write(writer, placed);
     yield writer.finish();
+  }
+  for (let from = 0; from < removing.length; from += GROUPS_PER_CHUNK)
+    yield sectionOf(knownThrough, BEGIN_REMOVAL, (writer) => writeGroups(writer, removing.slice(from, from + GROUPS_PER_CHUNK)));
+}
+
+function sectionOf(knownThrough: Index, kind: number, write: (writer: ByteWriter) => void): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u64(knownThrough);
+  writer.u32(SECTION);
+  writer.u8(kind);
+  write(writer);
+  return writer.finish();
+}
+
+function writeGroups(writer: ByteWriter, groups: readonly GroupRecord[]): void {
+  writer.u32(groups.length);
+  for (const record of groups) {
+    writer.u32(record.group);
+    writeGroup(writer, record);
   }
 }
 
