@@ -26,6 +26,7 @@ import { type HostParts, ProcessResources } from "../process/process-resources.j
 import { perform, runTask, type Task, together } from "../task.js";
 import type { GroupReport, HostNote } from "../wire/notes.js";
 import { HostRemoval } from "./departures/host-removal.js";
+import { FormatGate } from "./format-gate.js";
 import { GroupCensus } from "./health/group-census.js";
 import { HostReadiness } from "./health/host-readiness.js";
 import { HostWarnings } from "./health/host-warnings.js";
@@ -82,6 +83,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   /** Changes the set of hosts. */
   readonly removal: HostRemoval;
   readonly placer: Placer;
+  readonly formats: FormatGate;
   /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
   onGroupEvent: ((record: GroupRecord, event: NodeEvent) => void) | null = null;
   readonly #options: GroupHostOptions<Machine>;
@@ -111,6 +113,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
     const { clock, disk } = ports;
     const directory = (): Directory | null => this.#process.directory;
+    this.formats = new FormatGate(root, directory);
     const phases = this.#phases;
     const markers = new RemovalMarkers(disk);
     const local = new LocalGroups({
@@ -162,10 +165,12 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       others: (find) => this.#reconciler.findGroups(find),
       stoppedGroups: () => this.#stoppedGroups(),
       onNote: (from, note) => this.#received(from, note),
-      ignoresRootMessages: () => this.placer.awaitsMark,
+      ignoresRootMessage: (from, message) => this.formats.ignores(from, message),
+      refusalOf: (hello) => this.formats.refusalOf(hello),
       onRoutedNote: (from, note) => this.routing.received(from, note),
       onStrayMessage: (group, summoner) => this.#reconciler.onMessageFor(group, summoner),
       onConnected: (name) => {
+        this.formats.announceTo(name);
         this.#confirmations.announceTo(name);
         this.placer.announcements.connected(name);
       },
@@ -191,6 +196,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
   #received(from: MemberId, note: HostNote): void {
     if (note.kind === "removedThrough") this.#confirmations.received(from, note.index);
+    else if (note.kind === "marked") this.formats.received(from);
     else if (note.kind === "placement") this.placer.announcements.received(from, note);
     else this.surveys.received(from, note);
   }
@@ -218,6 +224,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   #tick(): void {
     this.routing.tick();
     if (this.#local.isClosed) return;
+    this.formats.tick();
     this.placer.tick();
     this.#balancer?.tick();
     this.#reconciler.tick();

@@ -25,7 +25,7 @@ import { asError, OneByOne, perform, runTask, type Task, together } from "../tas
 import { checkNotBlocked } from "./block.js";
 import { adviceOnForeign } from "./foreign-directory.js";
 import { folderOf, snapshotFolderOf } from "./group-folders.js";
-import { type Identity, readIdentity, writeIdentity } from "./identity.js";
+import { type Identity, MARK, readIdentity, writeIdentity } from "./identity.js";
 
 export interface DirectoryOptions extends Omit<Ports, "transport">, Pick<LogOptions, "onPinned" | "passes"> {
   /** The incarnation that the directory must have. By default, a new directory gets a random one. */
@@ -91,9 +91,9 @@ export interface Directory {
   unclaimed(): readonly number[];
   /** Permanently drops a group from the log. The caller must remove the group's files first. */
   forgetGroup(group: number): void;
-  /** Whether the directory is durably marked against releases up to 0.12.0 (identity.ts). */
-  readonly isMarked: boolean;
-  mark(): Task<void>;
+  /** Whether the directory is durably marked against release 0.13.0 (host/format-gate.ts). */
+  readonly hasDepartureFormats: boolean;
+  markForDepartures(): Task<void>;
 }
 
 export function* openDirectory(options: DirectoryOptions, own: StoredGroup, others?: FindOthers): Task<Directory> {
@@ -237,7 +237,8 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: FindO
   const hasHistory = (recovered.get(own.number)?.hardState.currentTerm ?? 0) > 0 || groups.get(own.number)?.reached != null;
   // The record of this node's membership may have become durable before the log did.
   const isDecided = hasHistory || owner.joined?.takenInAt != null;
-  const identity = { ...owner, joined: isDecided ? owner.joined : joins ? { takenInAt: null } : null, boot: owner.boot + 1 };
+  const joined = isDecided ? owner.joined : joins ? { takenInAt: null } : null;
+  const identity = { ...(others !== undefined && { mark: MARK.placement }), ...owner, joined, boot: owner.boot + 1 };
   try {
     yield* writeIdentity(disk, identity);
   } catch (error) {
@@ -255,7 +256,7 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
   const writes = new OneByOne();
   const nextRequestIds = new Map<number, number>();
   const { boot, founders, joined } = identity;
-  let isMarked = identity.isMarked === true;
+  let hasDepartureFormats = identity.mark === MARK.departures;
   const note = (changed: Partial<Identity>, done: (error: Error | null) => void): void => {
     const next = { ...identity, ...changed };
     identity = next;
@@ -313,12 +314,12 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
           }),
       };
     },
-    get isMarked() {
-      return isMarked;
+    get hasDepartureFormats() {
+      return hasDepartureFormats;
     },
-    *mark() {
-      yield* perform((done) => note({ isMarked: true }, done));
-      isMarked = true;
+    *markForDepartures() {
+      yield* perform((done) => note({ mark: MARK.departures }, done));
+      hasDepartureFormats = true;
     },
     refuses: (group) => refusals.has(group),
     readLogs: (wanted, isCancelled) => readLogs(opened, wanted, isCancelled),

@@ -7,12 +7,12 @@
  * This file is read first, so a directory from another version is rejected before anything else is examined. Each copy is an
  * owner block (owner-block.ts) followed by boot u64, record count u8, and for each record: name text, incarnation u64.
  *
- * Format 3 marks the directory of a host whose cluster uses placement, so that releases up to 0.12.0 refuse it. It appends the byte 1,
- * because the checksum does not cover the format.
+ * A later format marks a host's directory, so that earlier releases refuse it. Each appends a byte, because the checksum does not cover
+ * the format: 1 for format 3, which rules out releases up to 0.12.0, and 2 for format 4, which also rules out 0.13.0.
  */
 import { type ByteWriter, DecodeError } from "../../core/bytes.js";
 import type { Index } from "../../core/types.js";
-import { decodeOwnerBlock, encodeOwnerBlock, OtherFormat, type Owner } from "../log/owner-block.js";
+import { decodeOwnerBlock, encodeOwnerBlock, FORMAT_VERSION, OtherFormat, type Owner } from "../log/owner-block.js";
 import { ifThere, readWhole } from "../log/read.js";
 import { BLOCK_BYTES } from "../log/record.js";
 import { REMEDY } from "../log/remedy.js";
@@ -36,40 +36,44 @@ export interface Identity extends Owner {
   readonly founders: readonly FounderRecord[];
   /** Null unless the directory was created to join a cluster. */
   readonly joined: Joined | null;
-  /** Set once releases up to 0.12.0 must no longer open the directory (host/placement/record-rules.ts). */
-  readonly isMarked?: true;
+  /** Set once earlier releases must no longer open the directory. */
+  readonly mark?: Mark;
 }
+
+/** Every host has the first mark, because it may store a placement. host/format-gate.ts decides on the second. */
+export const MARK = { placement: 1, departures: 2 } as const;
+export type Mark = (typeof MARK)[keyof typeof MARK];
 
 const PATH = "identity";
 const MAGIC = 0x44495551;
-const MARKED_FORMAT = 3;
 
 /**
  * An initial member has no record for itself. A joining node has one, whose incarnation is replaced by a configuration index once it is a
  * member.
  */
-function encodeCopy({ boot, founders, joined, isMarked, ...owner }: Identity): Uint8Array {
+function encodeCopy({ boot, founders, joined, mark, ...owner }: Identity): Uint8Array {
   const { name, incarnation } = owner;
   const own = joined === null ? [] : [{ name, incarnation: joined.takenInAt === null ? incarnation : BigInt(joined.takenInAt) }];
   const records = [...founders, ...own].sort((one, other) => (one.name < other.name ? -1 : 1));
   const add = (fields: ByteWriter): void => {
     fields.u64(boot);
     initialMemberRecords.write(fields, records);
-    if (isMarked === true) fields.u8(1);
+    if (mark !== undefined) fields.u8(mark);
   };
-  return encodeOwnerBlock(MAGIC, owner, add, isMarked === true ? MARKED_FORMAT : undefined);
+  return encodeOwnerBlock(MAGIC, owner, add, FORMAT_VERSION + (mark ?? 0));
 }
 
 function decodeCopy(bytes: Uint8Array): Identity {
-  const { owner, added, format } = decodeOwnerBlock(bytes, MAGIC, "an identity file", MARKED_FORMAT);
+  const { owner, added, format } = decodeOwnerBlock(bytes, MAGIC, "an identity file", FORMAT_VERSION + MARK.departures);
   const boot = added.u64();
   const records = initialMemberRecords.read(added);
-  const isMarked = format === MARKED_FORMAT && added.flag();
+  const mark = (format - FORMAT_VERSION) as Mark | 0;
+  if (mark !== 0 && added.u8() !== mark) throw new DecodeError("has a damaged header");
   added.end();
   const founders = records.filter(({ name }) => name !== owner.name);
   const own = records.find(({ name }) => name === owner.name)?.incarnation;
   const takenInAt = own === undefined || own === owner.incarnation ? null : Number(own);
-  return { ...owner, boot, founders, joined: own === undefined ? null : { takenInAt }, ...(isMarked && { isMarked }) };
+  return { ...owner, boot, founders, joined: own === undefined ? null : { takenInAt }, ...(mark !== 0 && { mark }) };
 }
 
 /** Both copies of the identity are corrupt. */

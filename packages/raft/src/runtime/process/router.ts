@@ -56,7 +56,12 @@ export class Router {
     if (isRoutedNote(decoded)) return manyGroups?.onRoutedNote?.(hello, decoded);
     if (decoded.kind === "founding") return bootstrap.received(hello, decoded.notice);
     if (decoded.kind === "peerLog" && decoded.group === GROUP) this.#notePriority(memberOf(hello), decoded.peerLog.priority);
-    if (decoded.kind === "message" && decoded.group === GROUP && manyGroups?.ignoresRootMessages?.() === true) return;
+    if (
+      decoded.kind === "message" &&
+      decoded.group === GROUP &&
+      manyGroups?.ignoresRootMessage?.(memberOf(hello), decoded.message) === true
+    )
+      return;
     groups.deliverNews(decoded.group);
     const group = groups.get(decoded.group);
     if (group !== undefined) return group.received(hello, decoded);

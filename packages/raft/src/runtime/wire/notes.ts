@@ -111,5 +111,7 @@ export interface PlacementNote {
 export type HostNote =
   | SurveyNote
   | PlacementNote
+  /** The sender's directory is marked against release 0.13.0 (host/format-gate.ts). */
+  | { readonly kind: "marked" }
   /** The sender will never again serve a group that was removed at or before this index of the group list. */
   | { readonly kind: "removedThrough"; readonly index: Index };

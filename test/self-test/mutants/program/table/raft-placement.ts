@@ -2,20 +2,39 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 const RUNTIME = "packages/raft/src/runtime";
-const ADOPTION = "runtime/host/placement/adoption";
 const MOVES = "runtime/host/placement/moves";
 const RECORD = "runtime/host/placement/placement";
 const RETIRE = "runtime/host/placement/retire";
 const RULES = "runtime/host/placement/move-rules";
 
 export const PLACEMENT: readonly Mutant[] = [
-  ...bugsIn(`${RUNTIME}/host/placement/record-rules.ts`, ADOPTION, [
+  ...bugsIn(`${RUNTIME}/host/format-gate.ts`, "runtime/host/format-gate", [
     {
       id: "PM01",
       title: "a canary marks its directory, and cannot be rolled back",
-      find: "numbers.size === 1 && !numbers.has(0)",
-      replace: "Math.max(...numbers) > 0",
+      find: "hostsOf(root).every(isPresent) && !this.#hasOlderPeer",
+      replace: "hostsOf(root).every(isPresent)",
     },
+    {
+      id: "GT01",
+      title: "the directories are marked while a host that may be older is down",
+      find: "hostsOf(root).every(isPresent) && !",
+      replace: "hostsOf(root).some(isPresent) && !",
+    },
+    {
+      id: "GT02",
+      title: "a host stores the list before it has marked its directory",
+      find: "    return this.#hasHeardOfMark;",
+      replace: "    return false;",
+    },
+    {
+      id: "GT03",
+      title: "a marked host admits a peer of release 0.13.0",
+      find: "version >= DEPARTURE_PROTOCOL || !this.isOpen",
+      replace: "version > 0 || !this.isOpen",
+    },
+  ]),
+  ...bugsIn(`${RUNTIME}/host/placement/record-rules.ts`, RECORD, [
     {
       id: "PM02",
       title: "the number is recorded before every directory is marked",
@@ -140,14 +159,6 @@ export const PLACEMENT: readonly Mutant[] = [
       title: "a leader moves its group by a read of the list from an earlier term",
       find: "group.running?.raft.currentTerm !== term",
       replace: "term === 0",
-    },
-  ]),
-  ...bugsIn(`${RUNTIME}/host/placement/placer.ts`, { file: ADOPTION, test: "a joining host" }, [
-    {
-      id: "PM19",
-      title: "a joining host stores the list before it has marked its directory",
-      find: 'this.#root.state === "joining"',
-      replace: 'this.#root.state === "closed"',
     },
   ]),
   ...bugsIn(`${RUNTIME}/host/departures/retirement-verdict.ts`, { file: RULES, test: "either half" }, [

@@ -54,9 +54,9 @@ export class GroupCloser<Machine extends StateMachine> {
 
   /** Called once per heartbeat interval. Groups that are waiting to start get their turn between two batches. */
   tick(): void {
-    const { root, clock, local, starter, directory, isStopped } = this.#parts;
+    const { root, clock, local, starter, isStopped } = this.#parts;
     if (this.#isClosing || clock.now() < this.#nextReviewAt || isStopped()) return;
-    const isPlaced = placementOf(root) !== null && directory()?.isMarked === true;
+    const isPlaced = placementOf(root) !== null;
     this.#silentSince = isPlaced ? this.#review() : new Map<Group, Micros>();
     const due = [...this.#silentSince.keys()].filter((node) => this.#isDue(node));
     if (due.length <= MAX_BATCH) this.#nextReviewAt = clock.now() + electionTimeouts(root, 1);

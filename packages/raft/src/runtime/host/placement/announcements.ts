@@ -1,6 +1,6 @@
 /**
- * Each host tells the others of its option, its mark, and the moves that its leaders have left. It does so once per election timeout,
- * and at once on a new connection. A host that neither has the option nor has marked its directory sends nothing.
+ * Each host tells the others of its option, and of the moves that its leaders have left. It does so once per election timeout,
+ * and at once on a new connection. Without the option, a host sends nothing until the list has had a placement.
  */
 import type { MemberId, Micros } from "../../../core/types.js";
 import type { PlacementNote } from "../../wire/notes.js";
@@ -14,8 +14,6 @@ export class Announcements {
   /** As of the last announcement, because describing the moves visits them all. */
   #own: PlacementNote | null = null;
   #nextAt: Micros = 0;
-  /** Whether another host has announced that its directory is marked. */
-  hasHeardOfMark = false;
 
   constructor(root: Root, describe: () => PlacementNote | null) {
     this.#root = root;
@@ -32,11 +30,9 @@ export class Announcements {
 
   received(from: MemberId, note: PlacementNote): void {
     this.#received.set(from, note);
-    // A host that is joining does not know the hosts yet. For any other, the mark of a former host means nothing.
-    this.hasHeardOfMark ||= note.isMarked && (this.#root.state === "joining" || hostsOf(this.#root).includes(from));
   }
 
-  /** Precedes all Raft messages on a new connection, so that a joining host hears of the mark before it receives the list. */
+  /** Precedes all Raft messages on a new connection, so that a joining host of release 0.13.0 hears of the mark before it receives the list. */
   connected(name: string): void {
     const { peers } = this.#root.hostProcess;
     const own = this.#describe();

@@ -15,7 +15,7 @@ import type { Task } from "../../task.js";
 import type { PlacementNote } from "../../wire/notes.js";
 import { RetireCalls, refusal } from "../departures/retire-calls.js";
 import { Retirements } from "../departures/retirements.js";
-import { electionTimeouts, type HostView, hostsOf, isHostDown, pause, placementOf, type Root } from "../host-view.js";
+import { electionTimeouts, type HostView, hostsOf, isHostDown, pause, placementOf, type Root, revisionOf } from "../host-view.js";
 import type { Capacity } from "../list/capacity.js";
 import { refused } from "../list/group-calls.js";
 import type { GroupSurveys } from "../locating/group-surveys.js";
@@ -42,7 +42,6 @@ export class Placer {
   readonly mover: Mover;
   readonly #host: Subject;
   readonly #root: Root;
-  readonly #process: ProcessResources;
   readonly #capacity: Capacity;
   readonly #options: PlacementOptions | null;
   readonly #registrar: Registrar;
@@ -53,14 +52,12 @@ export class Placer {
     const { root } = host;
     this.#host = host;
     this.#root = root;
-    this.#process = hostProcess;
     this.#capacity = capacity;
     this.#options = options;
     const announcements = new Announcements(root, () => this.#describe());
     this.announcements = announcements;
     this.mover = new Mover(host, hostProcess, capacity);
-    const directory = () => hostProcess.directory;
-    this.#registrar = new Registrar({ root, announcements, directory, replicas: options?.replicas ?? 0 });
+    this.#registrar = new Registrar({ root, announcements, replicas: options?.replicas ?? 0 });
     this.#retirements = new Retirements(root, host.surveys, announcements);
     this.#calls = new RetireCalls({ root, announcements, recorded: (id) => this.recorded(id) });
   }
@@ -68,11 +65,6 @@ export class Placer {
   /** Whether the cluster chooses the voters, or will once all hosts agree. */
   get isOn(): boolean {
     return this.#options !== null || placementOf(this.#root) !== null;
-  }
-
-  /** Whether this host is joining, and must not store the list yet (rule 2 in record-rules.ts). */
-  get awaitsMark(): boolean {
-    return this.announcements.hasHeardOfMark && this.#process.directory?.isMarked !== true && this.#root.state === "joining";
   }
 
   get warning(): string | null {
@@ -106,8 +98,7 @@ export class Placer {
   }
 
   #describe(): PlacementNote | null {
-    const isMarked = this.#process.directory?.isMarked === true;
-    if (this.#options === null && !isMarked) return null;
+    if (this.#options === null && revisionOf(this.#root) === 0) return null;
     const unmoved = [...this.mover.unmoved(), ...this.#retirements.blockers];
     const retiring = retiringIn(placementOf(this.#root));
     return {
@@ -115,7 +106,7 @@ export class Placer {
       boot: this.#root.storage?.boot ?? 0,
       replicas: this.#options?.replicas ?? 0,
       zone: this.#options?.zone ?? "",
-      isMarked,
+      isMarked: true,
       revision: this.mover.revision,
       replicaCount: this.#host.replicaCount,
       leaders: this.#host.census.leaders.size,

@@ -2,11 +2,9 @@
  * Decides what the group list should record of the placement. registrar.ts acts on it.
  *
  * 1. The number of replicas is recorded, changed or ended only while every host is connected and announces the same number.
- * 2. Releases up to 0.12.0 skip the command that records it, so their lists would diverge, and their snapshots could make hosts delete
- *    real groups. The number is therefore recorded only after every host has marked its directory against those releases, and a host
- *    that joins later takes no entry of the list until it has done so.
- * 3. The first mark waits until every host has the same number, so that a canary can still be rolled back.
- * 4. A host's zone is the host part of its address when it is first recorded. Only an explicit zone changes it afterwards, or
+ * 2. A host takes part only once it announces that its directory is marked against releases up to 0.12.0, which would misread the
+ *    list. Hosts of release 0.13.0 write that mark when they hear of one, and later releases when they start.
+ * 3. A host's zone is the host part of its address when it is first recorded. Only an explicit zone changes it afterwards, or
  *    a new address would move data.
  */
 import { type Configuration, isPlaceholder } from "../../../core/membership/configuration.js";
@@ -18,12 +16,6 @@ import type { PlacedHost, Placement } from "./placement.js";
 
 /** What a host announces. Null if it is not connected, or has announced nothing since it started. */
 export type Announced = (id: MemberId) => Pick<PlacementNote, "isMarked" | "replicas" | "zone"> | null;
-
-/** Rule 3. */
-export function mayMark({ members }: Configuration, announced: Announced): boolean {
-  const numbers = new Set(members.map(({ id }) => announced(id)?.replicas ?? 0));
-  return numbers.size === 1 && !numbers.has(0);
-}
 
 /** Returns `current` itself if nothing changes. `configuration` is the committed one of group 0. */
 export function nextPlacement(current: Placement | null, configuration: Configuration, announced: Announced): Placement | null {

@@ -1,14 +1,13 @@
-/** Marks this host's directory and, on the leader of group 0, keeps the list's placement current. record-rules.ts has the rules. */
+/** Keeps the list's placement current, on the leader of group 0. record-rules.ts has the rules. */
 import { isJoint } from "../../../core/membership/quorum.js";
 import type { MemberId, Micros, Term } from "../../../core/types.js";
 import { submitProposal } from "../../group/requests.js";
-import type { Directory } from "../../process/data-directory.js";
 import { call, runTask, type Task } from "../../task.js";
 import { electionTimeouts, hostsOf, isHostDown, listOf, placementOf, RETRY_MICROS, type Root, revisionOf } from "../host-view.js";
 import { decodeOutcome, encodePlacement } from "../list/group-list.js";
 import type { Announcements } from "./announcements.js";
 import { hostIn, type PlacedHost, type Placement, takesGroups } from "./placement.js";
-import { disagreementWith, mayMark, nextPlacement } from "./record-rules.js";
+import { disagreementWith, nextPlacement } from "./record-rules.js";
 
 /** A disagreement is normal while hosts start, so it becomes a warning only after this many election timeouts. */
 const GRACE_TIMEOUTS = 10;
@@ -16,7 +15,6 @@ const GRACE_TIMEOUTS = 10;
 interface Parts {
   readonly root: Root;
   readonly announcements: Announcements;
-  readonly directory: () => Directory | null;
   /** This host's option, or 0. */
   readonly replicas: number;
 }
@@ -59,19 +57,12 @@ export class Registrar {
 
   #nextWrite(): (() => Task<unknown>) | null {
     const { root, announcements } = this.#parts;
-    const directory = this.#parts.directory();
     const raft = root.running?.raft;
-    if (directory === null || raft === undefined) return null;
+    if (raft === undefined) return null;
     const { configuration } = raft;
     // A new leader knows which configuration is committed only once it has committed an entry of its own.
     const isCurrent = raft.termAt(raft.lastApplied) === raft.currentTerm && raft.configurationIndex <= raft.commitIndex;
-    const decides = raft.role === "leader" && isCurrent && !isJoint(configuration);
-    if (!directory.isMarked) {
-      // One marked host already rules out a rollback, so the others follow it.
-      const hasBegun = revisionOf(root) > 0 || announcements.hasHeardOfMark;
-      return hasBegun || (decides && mayMark(configuration, announcements.of)) ? () => directory.mark() : null;
-    }
-    if (!decides) return null;
+    if (raft.role !== "leader" || !isCurrent || isJoint(configuration)) return null;
     const current = placementOf(root);
     const next = nextPlacement(current, configuration, announcements.of);
     return next === current ? null : () => proposePlacement(root, next, raft.currentTerm);

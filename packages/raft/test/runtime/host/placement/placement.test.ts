@@ -6,7 +6,7 @@ import { decodeOutcome, encodeCreate, encodePlacement, GroupList } from "../../.
 import { standInFor } from "../../../../src/runtime/host/list/stand-in.js";
 import { readPlacement } from "../../../../src/runtime/host/placement/options.js";
 import { type PlacedHost, type Placement, STAGES, votersOf } from "../../../../src/runtime/host/placement/placement.js";
-import { type Announced, mayMark, nextPlacement } from "../../../../src/runtime/host/placement/record-rules.js";
+import { type Announced, nextPlacement } from "../../../../src/runtime/host/placement/record-rules.js";
 import { backlogOf } from "../../../../src/runtime/host/placement/status.js";
 import type { CommittedEntry } from "../../../../src/runtime/index.js";
 import { memberId, memberName } from "../../../../src/runtime/member-id.js";
@@ -83,13 +83,6 @@ describe("the record", () => {
     expect(nextPlacement(null, abc, announcing())).toEqual(placementOn("abc"));
     for (const c of [null, { replicas: 0 }, { replicas: 5 }, { isMarked: false }])
       expect(nextPlacement(null, abc, announcing({ c }))).toBeNull();
-  });
-
-  test("no directory is marked while a host, even a learner, lacks the same number", () => {
-    const withLearner = configurationOf("ab", "c");
-    expect([null, { replicas: 0 }, { replicas: 5 }, { replicas: 3 }].map((c) => mayMark(withLearner, announcing({ c })))).toEqual(
-      [false, false, false, true],
-    );
   });
 
   test("changes or ends in the same way", () => {
