@@ -1,4 +1,4 @@
-/** `npm run bench -- machines`: a bank from `defineMachine`, with and without `version`, in clusters of three processes. */
+/** `npm run bench -- machines`: a bank from `defineMachine` in clusters of three processes. */
 import { join } from "node:path";
 import { freePorts } from "@quorate/test-support";
 import { ForkedNode } from "./forked-node.js";
@@ -13,14 +13,14 @@ const ROUND_MS = 2000;
 
 type Member = ForkedNode<Request, Response>;
 
-async function openBank(kind: "versioned" | "classic", accounts: number, where: Where, members: Member[]): Promise<Member> {
+async function openBank(accounts: number, where: Where, members: Member[]): Promise<Member> {
   const cluster = (await freePorts(3)).map((port, index) => ({ name: `n${index}`, address: `127.0.0.1:${port}` }));
   const module = new URL("./machines/node.js", import.meta.url);
   const own = cluster.map(({ name }): Member => new ForkedNode(name, module, where.execArgv, ({ failure }) => failure));
   members.push(...own);
   const open = (member: Member): Promise<Response> => {
-    const directory = join(where.directory, `${kind}-${accounts}-${member.name}`);
-    return member.request({ type: "open", id: member.name, cluster, directory, ...(kind === "versioned" && { version: 1 }) });
+    const directory = join(where.directory, `${accounts}-${member.name}`);
+    return member.request({ type: "open", id: member.name, cluster, directory });
   };
   await Promise.all(own.map(open));
   const first = own[0] as Member;
@@ -28,28 +28,18 @@ async function openBank(kind: "versioned" | "classic", accounts: number, where: 
   return first;
 }
 
-async function measureSize(accounts: number, rounds: number, where: Where): Promise<string[]> {
+async function measureSize(accounts: number, rounds: number, where: Where): Promise<string> {
   const members: Member[] = [];
   try {
-    const banks = [await openBank("versioned", accounts, where, members), await openBank("classic", accounts, where, members)];
-    const both = async (request: Request): Promise<number[]> => {
-      const values: number[] = [];
-      for (const bank of banks) values.push((await bank.request(request)).value);
-      return values;
-    };
-    const backups = await both({ type: "backup", accounts });
-    const restores = await both({ type: "restore" });
-    const scans = await both({ type: "scan", accounts });
+    const bank = await openBank(accounts, where, members);
+    const ask = async (request: Request): Promise<number> => (await bank.request(request)).value;
+    const blocks = [await ask({ type: "backup", accounts }), await ask({ type: "restore" })].map((ms) => `${count(ms)} ms`);
+    const scan = await ask({ type: "scan", accounts });
     const load: Request = { type: "load", accounts, inFlight: IN_FLIGHT, ms: ROUND_MS };
-    await both(load);
-    const rates: number[][] = [];
-    for (let round = 0; round < rounds; round += 1) rates.push(await both(load));
-    const ratio = median(rates.map(([versioned = 0, classic = 0]) => versioned / classic));
-    return ["Versioned", "Classic"].map((kind, index) => {
-      const rate = `${count(median(rates.map((pair) => pair[index] ?? 0)))}${index === 0 ? ` (${ratio.toFixed(2)}× classic)` : ""}`;
-      const blocks = [backups, restores].map((values) => `${count(values[index] ?? 0)} ms`);
-      return `| ${[count(accounts), kind, rate, ...blocks, `${count(scans[index] ?? 0)}×`].join(" | ")} |`;
-    });
+    await ask(load);
+    const rates: number[] = [];
+    for (let round = 0; round < rounds; round += 1) rates.push(await ask(load));
+    return `| ${[count(accounts), count(median(rates)), ...blocks, `${count(scan)}×`].join(" | ")} |`;
   } finally {
     await Promise.all(members.map((member) => member.shutDown({ type: "exit" }, 10_000)));
   }
@@ -57,22 +47,21 @@ async function measureSize(accounts: number, rounds: number, where: Where): Prom
 
 await runBench({
   name: "machines",
-  about: "Measures a bank from defineMachine, with and without version, at the given size and at a tenth of it.",
+  about: "Measures a bank from defineMachine at the given size and at a tenth of it.",
   numbers: {
     accounts: { meaning: "accounts, in thousands", standard: 500, low: 10, high: 2000 },
-    rounds: { meaning: "alternating rounds of balance updates", standard: 7, low: 1, high: 100 },
+    rounds: { meaning: "rounds of balance updates", standard: 7, low: 1, high: 100 },
   },
   hasProfiles: true,
   async measure({ accounts, rounds }, where) {
     const lines = [
-      `| Accounts | Machine | Balance updates per second, ${IN_FLIGHT} in flight | Longest block: snapshot and backup | Longest block: restore | Scan through \`read\`, relative to a plain loop |`,
-      "|---|---|---|---|---|---|",
+      `| Accounts | Balance updates per second, ${IN_FLIGHT} in flight | Longest block: snapshot and backup | Longest block: restore | Scan through \`read\`, relative to a plain loop |`,
+      "|---|---|---|---|---|",
     ];
-    for (const thousands of [Math.round(accounts / 10), accounts])
-      lines.push(...(await measureSize(thousands * 1000, rounds, where)));
+    for (const thousands of [Math.round(accounts / 10), accounts]) lines.push(await measureSize(thousands * 1000, rounds, where));
     lines.push(
       "",
-      "| Elements | Versioned command on a single member | Time until it is committed | Relative to plain data |",
+      "| Elements | Command on a single member | Time until it is committed | Relative to plain data |",
       "|---|---|---|---|",
     );
     for (const elements of [10_000, 100_000])

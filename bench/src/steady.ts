@@ -44,7 +44,7 @@ function libraries(installed: URL, { execArgv }: Where): readonly System[] {
       }),
     ),
     {
-      title: "Quorate with a strict machine",
+      title: "Quorate with defineMachine",
       open: (directory, accounts) => openCluster(directory, { execArgv, library, machine: "versioned wallets", accounts }),
     },
   ];

@@ -2,7 +2,6 @@ import { defineMachine, Rejection } from "@quorate/raft";
 
 export const bank = defineMachine({
   version: 1,
-  strict: true,
   initial: new Map([["ada", 100]]),
   commands: {
     transfer(accounts, from: string, to: string, amount: number) {

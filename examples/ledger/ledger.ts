@@ -47,7 +47,6 @@ function checkName(argument: string, value: unknown): void {
 
 export const ledger = defineMachine({
   version: 1,
-  strict: true,
   initial,
   events: {} as { archived: Entry[] },
   // While the archive is down, its batches stay in memory too.

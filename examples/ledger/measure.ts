@@ -46,7 +46,7 @@ async function migrate(): Promise<void> {
   const changeAll = (state: typeof initial): void => {
     for (const entry of state.entries.values()) entry.currency = "EUR";
   };
-  const next = defineMachine({ version: 2, strict: true, initial, migrations: { 2: changeAll }, commands: { noop() {} } });
+  const next = defineMachine({ version: 2, initial, migrations: { 2: changeAll }, commands: { noop() {} } });
   const node = await openRaftNode({ ...options, stateMachine: next });
   for await (const event of node.events()) {
     if (event.type !== "migrationEnded") continue;

@@ -33,7 +33,6 @@ if (release === undefined) throw new Error(`RELEASE is ${RELEASE}: it must be 1,
 
 export const shop = defineMachine({
   ...release,
-  strict: true,
   events: {} as { ordered: string },
   commands: {
     order(state, item: string): number {

@@ -4,7 +4,6 @@ import { type Booking, bookSeat, freeSeats, HOLD_MS, holdSeat } from "./rules.js
 
 export const seats = defineMachine({
   version: 1,
-  strict: true,
   initial: { seats: freeSeats() },
   events: {} as { booked: Booking },
   commands: {

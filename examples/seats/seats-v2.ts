@@ -9,7 +9,6 @@ const normalized = (customer: string): string => customer.trim().toLowerCase();
 
 export const seats = defineMachine({
   version: 2,
-  strict: true,
   initial: { seats: freeSeats(), waitlist: new Set<string>() },
   migrations: {
     2(state) {

@@ -20,7 +20,7 @@ export async function openTallyNode(order: OpenOrder): Promise<TallyNode> {
   const limits = keepsLog ? { snapshotLogEntries: 1e9, snapshotLogBytes: 2 ** 36 } : {};
   const options = { id, cluster, listenAddress, directory, leases, ...limits, ...(tls === undefined ? {} : { tls }) };
   if (order.machine === "versioned wallets") {
-    const machine = defineMachine({ version: 1, strict: true, initial: initialWallets(order.accounts), commands: { transfer } });
+    const machine = defineMachine({ version: 1, initial: initialWallets(order.accounts), commands: { transfer } });
     const node = await openRaftNode({ ...options, stateMachine: machine });
     // The first command waits until the initial state has been logged, which takes long for a large one.
     const client = machine.client(node, order.accounts === undefined ? {} : { timeoutMs: 60_000 });

@@ -6,7 +6,6 @@ import { defineMachine, type RaftHost, type RaftNode } from "@quorate/raft";
 
 export const counter = defineMachine({
   version: 1,
-  strict: true,
   initial: { count: 0 },
   commands: { add: (state) => ++state.count },
   queries: { count: (state) => state.count, text: (_state, bytes: number) => "x".repeat(bytes) },

@@ -12,11 +12,9 @@ export function accountsFrom(first: number, count: number): [string, Account][] 
   return Array.from({ length: count }, (_, index) => [`account-${first + index}`, { balance: 1_000_000, owner: "a customer" }]);
 }
 
-/** Without a version, it is a classic machine. */
-export function defineBank(version: number | undefined) {
+export function defineBank() {
   return defineMachine({
-    version,
-    strict: version !== undefined,
+    version: 1,
     initial: new Map<string, Account>(),
     commands: {
       open(accounts, first: number) {

@@ -52,7 +52,7 @@ async function timeOf(work: () => unknown): Promise<number> {
 
 export async function measureLargeCommands(elements: number, directory: string): Promise<string[]> {
   const emptyShop = (): Shop => ({ queue: [], orders: new Map() });
-  const machine = defineMachine({ version: 1, strict: true, initial: emptyShop(), commands });
+  const machine = defineMachine({ version: 1, initial: emptyShop(), commands });
   const [port] = await freePorts(1);
   const cluster = [{ name: "a", address: `127.0.0.1:${port}` }];
   const node = await openRaftNode({ id: "a", cluster, directory, stateMachine: machine });

@@ -11,7 +11,6 @@ export type Request =
       readonly id: string;
       readonly cluster: Founder[];
       readonly directory: string;
-      readonly version?: number;
     }
   | { readonly type: "fill" | "scan" | "backup"; readonly accounts: number }
   | { readonly type: "load"; readonly accounts: number; readonly inFlight: number; readonly ms: number }
@@ -86,8 +85,8 @@ async function scanRatio(accounts: number): Promise<number> {
 async function serve(request: Request): Promise<number> {
   switch (request.type) {
     case "open": {
-      const { id, cluster, directory, version } = request;
-      bank = defineBank(version);
+      const { id, cluster, directory } = request;
+      bank = defineBank();
       open = () => openRaftNode({ id, cluster, directory, stateMachine: bank });
       node = await open();
       return 0;

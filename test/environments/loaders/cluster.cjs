@@ -7,7 +7,6 @@ const { createTestCluster } = require("@quorate/raft/testing");
 const test = globalThis.test ?? require("node:test");
 const alarm = defineMachine({
   version: 1,
-  strict: true,
   initial: {},
   commands: {
     set(_state, ms) {

@@ -1,4 +1,4 @@
-// Compares a strict machine with plain data, as a program or as a Jest test. run.mjs copies this file into a user's project.
+// Compares a state machine with plain data, as a program or as a Jest test. run.mjs copies this file into a user's project.
 /* oxlint-disable typescript/no-unsafe-argument, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return */
 "use strict";
 const assert = require("node:assert/strict");
@@ -47,7 +47,7 @@ const shown = (value) => inspect(value, { depth: null });
 const call = (state, index, input) => cases[index].run(state, state.orders[1], input);
 // Under Jest, structuredClone returns data from another realm.
 const reset = (state) => void Object.assign(state, structuredClone(shop()));
-const machine = defineMachine({ version: 1, strict: true, initial: structuredClone(shop()), commands: { call, reset } });
+const machine = defineMachine({ version: 1, initial: structuredClone(shop()), commands: { call, reset } });
 
 async function compareCase(client, index, text) {
   const input = () => ({ id: 1, given: orderOf(1), text, saves: true, swaps: TEXTS.indexOf(text) % 2 === 0, now: NOW });
@@ -75,4 +75,4 @@ async function compare() {
 }
 
 if (globalThis.test === undefined) void compare();
-else globalThis.test("a strict machine gives the results of plain data", compare, 300_000);
+else globalThis.test("a state machine gives the results of plain data", compare, 300_000);

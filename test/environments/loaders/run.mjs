@@ -1,4 +1,4 @@
-// Runs the library cases in a strict machine from the installed package, where the running code differs from its source file, and
+// Runs the library cases in a state machine from the installed package, where the running code differs from its source file, and
 // a test cluster under each test runner: `npm run suite -- loaders`.
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -21,7 +21,6 @@ const SECRET = "0123456789abcdef".repeat(4);
 
 const documents = defineMachine({
   version: 1,
-  strict: true,
   initial: /** @type {Map<number, string>} */ (new Map()),
   commands: {
     /** @param {Map<number, string>} state @param {number} key @param {string} text */

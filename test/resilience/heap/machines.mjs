@@ -2,7 +2,7 @@
 import { defineMachine } from "@quorate/raft";
 
 /** @typedef {Map<number, { memo: string, fee?: number }>} Records */
-/** @typedef {"versioned" | "small records" | "classic" | "hand-written"} Kind */
+/** @typedef {"versioned" | "small records" | "hand-written"} Kind */
 
 /** @param {Records} records @param {number} count @param {number} length */
 function add(records, count, length) {
@@ -54,10 +54,7 @@ export function machineOf(kind, version = 1, blocks = false) {
     if (blocks) churn();
   };
   const migrations = version === 1 ? {} : { 2: addFees };
-  const stateMachine =
-    kind === "classic"
-      ? defineMachine(common)
-      : defineMachine({ ...common, version, strict: true, migrations, timeLimitMs: 60_000 });
+  const stateMachine = defineMachine({ ...common, version, migrations, timeLimitMs: 60_000 });
   const [count, length] = kind === "small records" ? [8192, 40] : [256, 4000];
   return { stateMachine, command: (mib) => stateMachine.prepare("add", mib * count, length).command };
 }

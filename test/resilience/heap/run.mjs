@@ -33,7 +33,6 @@ const GUARDS = ["dropped", "warned", "abandoned"];
 const SCENARIOS = {
   install: { work: "install", kind: "versioned", stateMib: 50, must: "dropped" },
   "install-small-records": { work: "install", kind: "small records", stateMib: 50, must: "dropped" },
-  "install-classic": { work: "install", kind: "classic", stateMib: 50 },
   "install-hand-written": { work: "install", kind: "hand-written", stateMib: 50 },
   "install-in-worker": { work: "install", kind: "versioned", stateMib: 50, inWorker: true, must: "dropped" },
   "install-that-fits": { work: "install", kind: "versioned", stateMib: 20, never: GUARDS },

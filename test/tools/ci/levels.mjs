@@ -58,7 +58,7 @@ export const CI_STAGES = [
       suite("portability --only esm,windows --scenarios embedded"),
       suite("portability --only node20,node24,bun,deno --scenarios contexts,paused"),
       suite("certificates --only node,bun,deno"),
-      suite("heap --only node --scenarios install,install-classic,migrate,grow"),
+      suite("heap --only node --scenarios install,migrate,grow"),
       PURE_TESTS,
     ],
     [suite("partitions --short"), ...COMPATIBILITY],

@@ -106,7 +106,6 @@ export const SUITES = {
   },
   versioned: {
     about: "versioned state machines under simulated faults, rolling deploys and rollbacks",
-    notes: "Deploys also switch `strict`, unless VERSIONED_STRICT is 0 or 1.",
     files: [`${RAFT}/sim/versioned`],
     numbers: { seeds: "VERSIONED_SEEDS", "first-seed": "VERSIONED_FIRST_SEED" },
     env: { VERSIONED_SEEDS: "1000" },
@@ -302,7 +301,7 @@ export const SUITES = {
     synopsis: "[--only nestjs,nextjs,fastify] [--from tarballs|git]",
   },
   loaders: {
-    about: "strict machines and test clusters work from the installed package, under tsx, test runners and a minifier",
+    about: "state machines and test clusters work from the installed package, under tsx, test runners and a minifier",
     program: "test/environments/loaders/run.mjs",
     synopsis: "",
   },

@@ -10,7 +10,7 @@ const BUMP = ["--bump-revision", "1000", "--mark-compacted"];
 const ODD_NAME = "réserver\u001b[2J";
 
 const commands = { [ODD_NAME]: (state: { booked: number }) => (state.booked += 1) };
-const seats = defineMachine({ initial: { booked: 0 }, commands });
+const seats = defineMachine({ version: 1, initial: { booked: 0 }, commands });
 const byteLevel = (): StateMachine => ({ apply: (entries) => entries.map(() => undefined), snapshot: () => [], restore() {} });
 
 const processes = new Processes();

@@ -20,7 +20,7 @@ const programOf = (options: object, extras: string): string => `
   const input = require("node:readline").createInterface({ input: process.stdin });
   console.log("starting");
   import(${JSON.stringify(RAFT_BUNDLE)}).then(async ({ defineMachine, openRaftNode }) => {
-    const stateMachine = defineMachine({ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
+    const stateMachine = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
     const node = await openRaftNode({ ...${JSON.stringify(options)}, stateMachine, ${extras} });
     const add = () => stateMachine.client(node, { timeoutMs: 60000 }).add();
     console.log("open");

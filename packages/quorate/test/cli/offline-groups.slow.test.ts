@@ -9,7 +9,7 @@ import { afterAll, expect, test } from "vitest";
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
-const counter = defineMachine({ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
+const counter = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
 
 function quorate(...args: string[]): string {
   const { status, stdout, stderr } = spawnSync(process.execPath, [CLI, ...args], { encoding: "utf8" });

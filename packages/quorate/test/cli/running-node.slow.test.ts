@@ -15,7 +15,6 @@ afterAll(() => processes.endAll());
 
 const stateMachine = defineMachine({
   version: 2,
-  strict: true,
   initial: { count: 0 },
   commands: { add: (state) => ++state.count },
 });

@@ -62,7 +62,7 @@ it("a finding is described in at most ten lines, saved, and replayed with the sa
 function writeWorkload(name: string): string {
   const file = join(folder, `${name}.mjs`);
   const source = `import { defineMachine } from "${RAFT_BUNDLE}";
-    const seats = defineMachine({ initial: { booked: 0 }, commands: { book: (state) => ++state.booked } });
+    const seats = defineMachine({ version: 1, initial: { booked: 0 }, commands: { book: (state) => ++state.booked } });
     export default {
       name: "${name}",
       stateMachine: seats,

@@ -40,7 +40,7 @@ const schema = { "~standard": { version: 1, vendor: "test", validate } } as cons
 const typed = (): Store<unknown> => store.as(json(schema));
 
 async function* watchMachine(signal: AbortSignal): AsyncGenerator {
-  const stateMachine = defineMachine({ initial: { count: 0 }, commands: { add: (state) => ++state.count } });
+  const stateMachine = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
   const members = [{ name: "a", address: `127.0.0.1:${(await freePorts(1))[0]}` }];
   await using node = await openRaftNode({
     id: "a",

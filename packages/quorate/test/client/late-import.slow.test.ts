@@ -16,7 +16,7 @@ const cluster = "a=127.0.0.1:" + process.argv[2];
 `;
 
 const COMMAND = `
-const machine = library.defineMachine({ version: 1, strict: true, initial: {}, commands: { claim: seen } });
+const machine = library.defineMachine({ version: 1, initial: {}, commands: { claim: seen } });
 const node = await library.openRaftNode({ id: "a", cluster, directory: "data", stateMachine: machine, electionTimeoutMs: 200 });
 console.log(await machine.client(node).claim());
 await node.close();`;

@@ -14,7 +14,6 @@ const PATIENT = { timeoutMs: GENEROUS_MS };
 const LIVE = ["b", "c/d", "e", "f"];
 const machine = defineMachine({
   version: 1,
-  strict: true,
   initial: { owner: "" },
   events: {} as { expired: null },
   commands: {

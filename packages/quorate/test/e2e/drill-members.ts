@@ -42,7 +42,6 @@ export async function quorate(processes: Processes, ...words: readonly string[])
 
 const keySet = defineMachine({
   version: 1,
-  strict: true,
   initial: new Set<string>(),
   commands: { put: (state, key: string) => state.add(key).size },
 });

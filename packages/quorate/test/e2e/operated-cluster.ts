@@ -37,7 +37,6 @@ const CALL = { timeoutMs: 1000 };
 
 const keySet = defineMachine({
   version: 1,
-  strict: true,
   initial: new Set<string>(),
   commands: { put: (state, key: string) => state.add(key).size },
 });

@@ -24,7 +24,6 @@ const FAST = { electionTimeoutMs: 100, heartbeatIntervalMs: 20 };
 const work = (): void => undefined;
 const DEFINITION = {
   version: 1,
-  strict: true,
   initial: { count: 0 },
   commands: { add: (state: { count: number }) => ++state.count },
   queries: { count: (state: { count: number }) => state.count },

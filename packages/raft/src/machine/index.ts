@@ -2,13 +2,13 @@
 
 export { defineMachine } from "./api/define-machine.js";
 export type * from "./api/definition.js";
-export type { DefinedMachine } from "./classic/machine.js";
 export { plainCopy } from "./drafts/plain-copy.js";
 export type { MachineCodec } from "./values/codec.js";
 export { CommandError, Rejection } from "./values/errors.js";
 export type {
   CommandArguments,
   CommandContext,
+  DefinedMachine,
   EventContext,
   EventHandlers,
   EventHandling,

@@ -2,7 +2,6 @@
 import { performance } from "node:perf_hooks";
 import type { Clock, TimerHandle } from "../runtime/ports.js";
 import { clearTimeout, setImmediate, setTimeout } from "./process/fake-timers.js";
-import { alert, runWithin } from "./process/termination.js";
 
 /** Node's timers are limited to 2^31 - 1 milliseconds, so a longer timer is rearmed at this interval. */
 const MAX_TIMER_MS = 2_000_000_000;
@@ -33,7 +32,5 @@ export function createClock(): Clock {
     setImmediate(callback) {
       setImmediate(callback);
     },
-    runWithin,
-    alert,
   };
 }

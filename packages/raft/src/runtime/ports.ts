@@ -29,13 +29,6 @@ export interface Clock {
   clearTimer(handle: TimerHandle): void;
   /** Calls back in a later turn of the event loop, after what has arrived on the sockets was read. */
   setImmediate(callback: () => void): void;
-  /**
-   * Calls `body`, and terminates it after `limitMs` without running its `catch` or `finally` blocks. Returns false if it did so.
-   * In a shortage of resources, it may let `body` run to its end instead. If the method is absent, user code is never terminated.
-   */
-  runWithin?(limitMs: number, body: () => void): boolean;
-  /** Tells the operator of a termination, by a way that works even if the termination has left the process's streams stuck. */
-  alert?(message: string): void;
   /** @internal Calls the user's functions in place of the stopwatch that enforces their time limit. Test clusters set it. */
   readonly stopwatch?: Stopwatch;
   /** @internal Absent where callbacks inherit no context, as in the simulator. */

@@ -75,8 +75,6 @@ export interface ClusterOptions<Machine extends StateMachine> {
   readonly withoutSync: boolean;
   /** Called when a process ends, for whatever reason. */
   readonly instanceEnded: (instance: NodeInstance<Machine>) => void;
-  /** Called when a node stops. Returns true if its definition explains that, in which case the node is started again. */
-  readonly stoppedByOldCode?: (member: Member<Machine>) => boolean;
   readonly report: (text: string) => void;
 }
 
@@ -389,8 +387,7 @@ export class Cluster<Machine extends StateMachine> {
   #failed(member: Member<Machine>, instance: NodeInstance<Machine>, reason: string): void {
     // A removed node ends by itself; see #configured.
     if (member.instance !== instance || instance.host.state === "removed") return;
-    const isOldCode = this.#options.stoppedByOldCode?.(member) === true;
-    if (!instance.hadDiskFault && !member.damaged && !isOldCode) this.#options.complain(`${member.name} has failed: ${reason}`);
+    if (!instance.hadDiskFault && !member.damaged) this.#options.complain(`${member.name} has failed: ${reason}`);
     instance.failed = true;
     this.#options.report(`${member.name} fails: ${reason}`);
     this.#options.scheduler.schedule(0, () => {
@@ -403,7 +400,7 @@ export class Cluster<Machine extends StateMachine> {
 
   #refused(member: Member<Machine>, instance: NodeInstance<Machine>, reason: string): void {
     const { coverage, complain, report, scheduler } = this.#options;
-    if (this.#options.stoppedByOldCode?.(member) === true || instance.hadDiskFault) {
+    if (instance.hadDiskFault) {
       report(`${member.name} cannot open its directory: ${reason}`);
       this.kill(member);
       member.virtualDisk.repair();

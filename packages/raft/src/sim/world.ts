@@ -194,13 +194,11 @@ export class World<Machine extends StateMachine, State> {
         this.#coverage.noteSessions(host.status().sessions);
         this.#clients.nodeGone(host);
       },
-      stoppedByOldCode: (member) => this.#rollout.upgradeIfStopped(member),
       report: this.#report,
     });
     this.#rollout = new Rollout({
       codes,
       cluster: this.#cluster,
-      hasExecuted: () => this.#applyOrder.hasExecuted,
       complain,
       report: this.#report,
     });

@@ -2,9 +2,8 @@
 import { isUtf8 } from "node:buffer";
 import { decodeConfiguration } from "../core/membership/configuration-codec.js";
 import type { Entry } from "../core/types.js";
-import { isPartEntry } from "../machine/classic/versioned-markers.js";
 import { splitCommand } from "../machine/values/messages.js";
-import { describeCommand } from "../machine/versioned/entries.js";
+import { describeCommand, isPartEntry } from "../machine/versioned/entries.js";
 import { decodeSessionEntry } from "../runtime/group/session-table/request.js";
 import { memberName } from "../runtime/member-id.js";
 

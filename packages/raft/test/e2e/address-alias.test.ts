@@ -3,7 +3,7 @@ import { defineMachine, openRaftNode } from "@quorate/raft";
 import { freePorts, Processes } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
 
-const counter = defineMachine({ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
+const counter = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
 
 test("members that list each other under an alias have no warnings", async () => {
   const processes = new Processes();

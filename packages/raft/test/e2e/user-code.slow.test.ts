@@ -13,7 +13,6 @@ interface Status {
   readonly currentTerm: number;
   readonly events: number;
   readonly attempts: number;
-  readonly needsRestart: boolean;
 }
 type Member = (<Outcome>(action: string) => Promise<Outcome>) & { readonly child: Child };
 
@@ -23,7 +22,7 @@ afterEach(() => processes.endAll());
 function start(id: string, cluster: readonly object[]): Member {
   const options = JSON.stringify({ id, cluster, directory: processes.folder(), electionTimeoutMs: ELECTION_TIMEOUT_MS });
   const program = processes.withBundles(MEMBER);
-  const child = processes.start(id, "sh", ["-c", 'ulimit -n 256 && exec "$@"', "sh", process.execPath, program, options]);
+  const child = processes.start(id, process.execPath, [program, options]);
   const waiting: ((outcome: never) => void)[] = [];
   child.onLine((line) => {
     const response = JSON.parse(line) as { id: number; outcome: never };
@@ -45,7 +44,7 @@ async function startCluster() {
   const before = await statuses();
   const leader = members[before.findIndex(({ role }) => role === "leader")] as Member;
   const [caller, bystander] = members.filter((ask) => ask !== leader) as [Member, Member];
-  const unchanged = before.map(({ role, currentTerm }) => ({ role, currentTerm, needsRestart: false }));
+  const unchanged = before.map(({ role, currentTerm }) => ({ role, currentTerm }));
   return { members, statuses, unchanged, leader, caller, bystander };
 }
 
@@ -73,30 +72,7 @@ test("endless commands, endless queries and 100,000 failing events cause no elec
   expect(await statuses()).toMatchObject(unchanged.map((status) => ({ ...status, events: 100_000 })));
 });
 
-test("a command that never accesses the state fails alone, and its leader transfers leadership once", {
-  timeout: 3 * GENEROUS_MS,
-}, async () => {
-  const { statuses, unchanged, leader, caller, bystander } = await startCluster();
-  const stuck = async (): Promise<void> => {
-    const [failure, ...pings] = await Promise.all([caller("stuck"), caller("ping"), bystander("ping")]);
-    expect(failure).toMatch(/the command stuck failed.*it was stopped/);
-    expect(pings).toEqual([expect.any(Number), expect.any(Number)]);
-  };
-  await stuck();
-  await expect.poll(() => leader("status"), { timeout: GENEROUS_MS }).toMatchObject({ role: "follower", needsRestart: true });
-  await expect.poll(() => leader.child.errors, { timeout: GENEROUS_MS }).toMatch(/was terminated.*restart member/);
-  expect(await bystander("count")).toBe(5);
-  const term = (unchanged[0]?.currentTerm as number) + 1;
-  expect((await statuses()).map(({ currentTerm }) => currentTerm)).toEqual([term, term, term]);
-  expect((await statuses()).filter(({ needsRestart }) => needsRestart)).toHaveLength(1);
-
-  await leader("lead");
-  await stuck();
-  expect(await bystander("count")).toBe(7);
-  expect(await leader("status")).toMatchObject({ role: "leader", currentTerm: term + 1 });
-});
-
-test("correct commands survive pauses beyond the time limit, and a shortage of descriptors", {
+test("correct commands survive pauses beyond the time limit", {
   timeout: 3 * GENEROUS_MS,
 }, async () => {
   const { members, statuses, unchanged, leader, caller } = await startCluster();
@@ -115,7 +91,6 @@ test("correct commands survive pauses beyond the time limit, and a shortage of d
     await sleep(ELECTION_TIMEOUT_MS / 2 + 100);
     leader.child.kill("SIGCONT");
   }
-  for (const member of members) expect(await member("exhaust")).toBeGreaterThan(100);
   await progress();
   done.abort();
   await Promise.all(load);

@@ -1,14 +1,34 @@
-/** A node applies classic commands in slices of time, so that many slow ones cannot delay its heartbeats. The clock is virtual. */
+/** A node replays classic commands in slices of time, so that many slow ones cannot delay its heartbeats. The clock is virtual. */
 import { expect, test } from "vitest";
 import { defineMachine } from "../../src/index.js";
+import type { Batch } from "../../src/runtime/api/executor.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import { VirtualNodes } from "../runtime/virtual-nodes.js";
 
 /** Returns the largest number of commands that ran in one turn of the event loop. */
 function mostInOneTurn(count: number, micros: number): number {
   let [ran, ranBefore, most] = [0, 0, 0];
-  const machine = defineMachine({ initial: {}, commands: { work: () => void ran++ } });
-  const cluster = new VirtualNodes(["a"], { stateMachine: machine as never });
+  const machine = defineMachine({ version: 1, initial: {}, commands: { work: () => void ran++ } });
+  // Its leader logs the commands unchanged.
+  const replaying = () => {
+    const instance = machine();
+    const batch: Batch = {
+      own: [],
+      commands: "execute",
+      execute: (each) => each,
+      decline: (each) => each,
+      slice: (step) => void step(),
+    };
+    const leader = {
+      idleMs: () => Infinity,
+      mayRunAhead: () => false,
+      begin: () => batch,
+      waitingFor: () => [],
+      warnings: () => [],
+    };
+    return Object.assign(instance, { lead: () => leader });
+  };
+  const cluster = new VirtualNodes(["a"], { stateMachine: replaying as never });
   const { clock, host } = cluster.node(cluster.lead());
   const now = clock.now.bind(clock);
   clock.now = () => now() + ran * micros;
@@ -31,5 +51,5 @@ test("slow commands yield after every slice", () => {
 });
 
 test("cheap commands share a slice", () => {
-  expect(mostInOneTurn(100, 1)).toBe(100);
+  expect(mostInOneTurn(50, 1)).toBe(50);
 });

@@ -35,7 +35,6 @@ function start(edits: readonly Edit[], options: { codec?: MachineCodec; entryFor
   const { codec, entryFormat = 2, maxEntryBytes = 2 ** 21 } = options;
   const definition = defineMachine({
     version: 1,
-    strict: true,
     initial: initialState(),
     ...(codec === undefined ? {} : { codec }),
     commands: { edit: (state, index: number) => void edits[index]?.(state) },

@@ -2,7 +2,7 @@
 import { describe, expect, expectTypeOf, test } from "vitest";
 import { CommandError, defineMachine, type MachineCodec, Rejection } from "../../src/index.js";
 import { simulate } from "../../src/sim/index.js";
-import { localClient, restored } from "./local.js";
+import { classicClient, LocalLeader, restored } from "./local.js";
 
 const json: MachineCodec = {
   encode: (value) => Buffer.from(JSON.stringify(value)),
@@ -10,6 +10,7 @@ const json: MachineCodec = {
 };
 
 const counter = defineMachine({
+  version: 1,
   initial: { count: 0, log: [] as string[] },
   commands: {
     add: (state, by = 1) => (state.count += by),
@@ -45,7 +46,7 @@ function cyclic(): object {
 }
 
 test("arguments, results and reads are typed", async () => {
-  const { client } = localClient(counter);
+  const { client } = new LocalLeader(counter);
   expectTypeOf(client.add).toEqualTypeOf<(by?: number) => Promise<number>>();
   expectTypeOf(client.note).parameter(0).toEqualTypeOf<string>();
   expectTypeOf(client.read((state) => state.log)).resolves.toEqualTypeOf<string[]>();
@@ -58,7 +59,7 @@ test("arguments, results and reads are typed", async () => {
 });
 
 test("results and reads are copies, and a query cannot change the state", async () => {
-  const { client, machine } = localClient(counter);
+  const { client, machine } = new LocalLeader(counter);
   const [result, read] = [await client.log(), await client.read((state) => state.log)];
   await client.note("a");
   await client.read((state) => state.log.pop());
@@ -66,24 +67,18 @@ test("results and reads are copies, and a query cannot change the state", async 
   await expect(client.read(async (state) => state.count)).rejects.toThrow("must be synchronous");
 });
 
-test("an iterator or a function that a query returns cannot read a later state", async () => {
-  const { client } = localClient(defineMachine({ initial: newState(), commands: { add: (state) => void state.set.add(1) } }));
-  const leaked = await client.read((state) => ({ set: state.set.keys(), list: state.list.values(), count: () => state.count }));
-  await client.add();
-  expect(() => [...leaked.set]).toThrow("state.set was used after the query had returned");
-  expect(() => [...leaked.list]).toThrow("state.list was used after");
-  expect(leaked.count).toThrow("state was used after");
-});
-
 test.each(["é", "日本", "🙂"])("the short text %s survives as an argument and as a result", async (text) => {
-  const { client } = localClient(defineMachine({ initial: {}, commands: { echo: (_state, given: string) => given } }));
+  const { client } = new LocalLeader(
+    defineMachine({ version: 1, initial: {}, commands: { echo: (_state, given: string) => given } }),
+  );
   expect(await client.echo(text)).toBe(text);
 });
 
-test("a key that a caller chooses cannot reach a built-in object", async () => {
+test("in a classic log, a key that a caller chooses cannot reach a built-in object", async () => {
   type Table = Record<string, Record<string, number>>;
   const groups: Table = {};
   const table = defineMachine({
+    version: 1,
     initial: { groups, rows: [] as unknown as Table },
     commands: {
       put(state, group: string, key: string) {
@@ -93,7 +88,7 @@ test("a key that a caller chooses cannot reach a built-in object", async () => {
       edit: ({ rows }, row: string, key: string) => void Object.assign(rows[row] as object, { [key]: 1 }),
     },
   });
-  const { client, machine } = localClient(table);
+  const { client, machine } = classicClient(table);
   await client.put("constructor", "polluted");
   await expect(client.put("toString", "polluted")).rejects.toThrow("it modified the built-in method toString: use a Map");
   for (const row of ["constructor", "push"]) await expect(client.edit(row, "polluted")).rejects.toThrow(CommandError);
@@ -103,8 +98,9 @@ test("a key that a caller chooses cannot reach a built-in object", async () => {
 });
 
 test("a rejection discards all changes, including those inside a Date", async () => {
-  const { client, machine } = localClient(
+  const { client, machine } = new LocalLeader(
     defineMachine({
+      version: 1,
       initial: newState(),
       commands: {
         run(state) {
@@ -138,7 +134,7 @@ test.each<[string, (state: State) => unknown]>([
   ["RangeError: Invalid time zone", () => new Intl.DateTimeFormat("en", { timeZone: "Maximum call stack size exceeded" })],
   ["Error: an object", () => raise(Object.assign(new Error("replaced"), { message: { toString: 1 } }))],
   ["it returned a promise", () => Promise.reject(new Error("later"))],
-])("a faulty command changes nothing, and the machine keeps running: %s", async (words, body) => {
+])("a faulty classic command changes nothing, and the machine keeps running: %s", async (words, body) => {
   const commands = {
     run(state: State) {
       state.count += 1;
@@ -147,7 +143,7 @@ test.each<[string, (state: State) => unknown]>([
     },
     count: (state: State) => state.count,
   };
-  const { client, machine } = localClient(defineMachine({ initial: newState(), commands }));
+  const { client, machine } = classicClient(defineMachine({ version: 1, initial: newState(), commands }));
   const error = await client.run().catch((thrown: unknown) => thrown);
   expect(error).toBeInstanceOf(CommandError);
   expect(String(error)).toContain(words);
@@ -156,7 +152,7 @@ test.each<[string, (state: State) => unknown]>([
 });
 
 test("an argument that the codec would corrupt is never proposed", async () => {
-  const { client, machine } = localClient(counter);
+  const { client, machine } = new LocalLeader(counter);
   await expect(client.note("a", { at: new Point() })).rejects.toMatchObject({
     code: "invalidArgument",
     outcome: "not-executed",
@@ -171,14 +167,14 @@ test("foreign bytes get an error result, but a failure that other members may no
   for (const data of [new Uint8Array(), Buffer.from("{}")])
     expect(() => counter.prepare("add").decode(apply(data))).toThrow(CommandError);
   const recurse = (): number => recurse() + 1;
-  const newer = defineMachine({ initial: {}, commands: { recurse } });
+  const newer = defineMachine({ version: 1, initial: {}, commands: { recurse } });
   const { command } = newer.prepare("recurse");
-  expect(() => apply(command)).toThrow('no command "recurse": upgrade this member');
+  expect(() => apply(command)).toThrow('the log has the command "recurse", but the machine does not');
   expect(() => newer().apply([{ index: 1, term: 1, data: command }])).toThrow(RangeError);
 });
 
 test("the simulator reports a faulty command", () => {
-  const faulty = defineMachine({ initial: [] as unknown[], commands: { add: (list) => list.push(new Point()) } });
+  const faulty = defineMachine({ version: 1, initial: [] as unknown[], commands: { add: (list) => list.push(new Point()) } });
   const { failure } = simulate({
     workload: { name: "x", stateMachine: faulty, operation: () => faulty.operation("add") },
     seeds: 1,
@@ -190,6 +186,7 @@ test("the simulator reports a faulty command", () => {
 describe("codecs", () => {
   const storeWith = (options: { codec?: MachineCodec }) =>
     defineMachine({
+      version: 1,
       initial: Object.fromEntries<unknown>([]),
       commands: {
         put: (state, key: string, value?: unknown) => (state[key] = value),
@@ -201,7 +198,7 @@ describe("codecs", () => {
 
   test("the default preserves its types and any key, in a format that must not change", async () => {
     const store = storeWith({});
-    const { client, machine } = localClient(store);
+    const { client, machine } = new LocalLeader(store);
     const value = [
       undefined,
       -0,
@@ -216,7 +213,7 @@ describe("codecs", () => {
     ];
     expect(await client.put("__proto__", value)).toStrictEqual(value);
     expect(Object.entries(restored(store, machine).state)).toStrictEqual([["__proto__", value]]);
-    expect(Buffer.concat([...machine.snapshot()]).toString()).toBe(
+    expect(Buffer.concat([...machine.snapshot()]).toString()).toContain(
       '{"__proto__":[{"$":"undefined","v":0},{"$":"number","v":"-0"},{"$":"number","v":"-Infinity"},{"$":"bigint","v":"1"},' +
         '{"$":"Date","v":1},{"$":"Map","v":[[1,{"$":"Set","v":[2]}]]},{"$":"Uint8Array","v":"AQ=="},{"$":"Buffer","v":"Ag=="},' +
         '{"$":"object","v":[["$","Date"]]},{"$":"dictionary","v":[]}]}',
@@ -226,14 +223,14 @@ describe("codecs", () => {
 
   test("a large state is split into chunks", async () => {
     const store = storeWith({});
-    const { client, machine } = localClient(store);
+    const { client, machine } = new LocalLeader(store, undefined, { maxEntryBytes: 2 ** 23 });
     await client.put("text", "é".repeat(1_200_000));
     expect(Math.max(...Array.from(machine.snapshot(), (chunk) => chunk.length))).toBe(1024 * 1024);
     expect(restored(store, machine).state).toEqual(machine.state);
   });
 
   test("a value that a custom codec would corrupt is reported", async () => {
-    const { client } = localClient(storeWith({ codec: json }));
+    const { client } = new LocalLeader(storeWith({ codec: json }));
     await expect(client.put("a", new Date(0))).rejects.toThrow('is an instance of Date, which the codec would turn into "1970');
     await expect(client.put("a", 1n)).rejects.toThrow("the codec cannot store arguments");
     await expect(client.divide(0)).rejects.toThrow("state.ratio is Infinity, which the codec would turn into null");
@@ -247,7 +244,7 @@ describe("codecs", () => {
     const store = storeWith({
       codec: { ...json, decode: (bytes): unknown => JSON.parse(Buffer.from(bytes).toString(), revive) },
     });
-    const { client, machine } = localClient(store);
+    const { client, machine } = new LocalLeader(store);
     await client.put("point", new Point());
     await client.move();
     expect(restored(store, machine).state["point"]).toStrictEqual(Object.assign(new Point(), { x: 2 }));
@@ -255,6 +252,9 @@ describe("codecs", () => {
 });
 
 test.each<[object, string]>([
+  [{ version: undefined }, "defineMachine needs a version: add version: 1"],
+  [{ strict: false }, "strict is false: it must be true"],
+  [{ allowTermination: true }, "allowTermination"],
   [{ initial: 0 }, "initial is 0: it must be a plain object"],
   [{ initial: { at: new Point() } }, "initial.at is an instance of Point"],
   [{ commands: undefined }, "commands is undefined"],
@@ -269,5 +269,5 @@ test.each<[object, string]>([
     "reorder",
   ],
 ])("an invalid definition is rejected: %#", (options, words) => {
-  expect(() => defineMachine({ initial: {}, commands: { a: () => 1 }, ...options })).toThrow(words);
+  expect(() => defineMachine({ version: 1, initial: {}, commands: { a: () => 1 }, ...options })).toThrow(words);
 });

@@ -8,7 +8,7 @@ import { compileFunction } from "node:vm";
 import { expect, test } from "vitest";
 import { CommandError, defineMachine, plainCopy, Rejection } from "../../src/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
-import { LocalLeader, localClient, replayed, restored, withStrictness } from "./local.js";
+import { LocalLeader, replayed, restored } from "./local.js";
 
 const FIRST_SEED = Number(process.env["DIFFERENTIAL_FIRST_SEED"] ?? 0);
 const SEEDS = Array.from({ length: Number(process.env["DIFFERENTIAL_SEEDS"] ?? 36) }, (_, index) => FIRST_SEED + index);
@@ -57,7 +57,7 @@ function outcomeOf(decode: () => unknown): unknown {
   }
 }
 
-test.each(withStrictness(SEEDS))("seed %i, strict: %s", { timeout: 120_000 }, (seed, strict) => {
+test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
   const random = new SeededRandom(seed);
   const { run } = MODES[random.below(2)] as Programs;
   const size = SIZES[seed % SIZES.length] as number;
@@ -72,7 +72,7 @@ test.each(withStrictness(SEEDS))("seed %i, strict: %s", { timeout: 120_000 }, (s
   // A quarter of the clusters have a member that cannot apply moves.
   const code = { version: 9, allowed: 9, entryFormat: random.below(4) === 0 ? 1 : 2 };
   const context = { maxEntryBytes: 2 ** 24, members: () => [{ name: "a", code }] };
-  const definition = defineMachine({ version: 1, strict, initial, commands });
+  const definition = defineMachine({ version: 1, initial, commands });
   const running = new LocalLeader(definition, undefined, context).settle();
   let model = plainCopy(initial);
 
@@ -110,7 +110,6 @@ test.each(withStrictness(SEEDS))("seed %i, strict: %s", { timeout: 120_000 }, (s
     expect(text(restored(definition, [...snapshot]).state)).toBe(before);
   }
   expect(text(replayed(definition, running.log).state)).toBe(text(model));
-  checkQuery(localClient(defineMachine({ initial: model, commands })).machine);
 
   const [program, isUnstorable, isWrapped] = [random.below(2 ** 31), random.below(5) === 0, random.below(5) === 0];
   const migrate = (state: object): object | undefined => {
@@ -118,7 +117,7 @@ test.each(withStrictness(SEEDS))("seed %i, strict: %s", { timeout: 120_000 }, (s
     run(changed, program, isUnstorable);
     return isWrapped ? { previous: changed } : undefined;
   };
-  const next = defineMachine({ version: 2, strict, initial, commands, migrations: { 2: migrate } });
+  const next = defineMachine({ version: 2, initial, commands, migrations: { 2: migrate } });
   const migrated = new LocalLeader(next, restored(next, running.machine), context).settle();
   expect(migrated.executor.status().stateVersion, migrated.warnings.join()).toBe(isUnstorable ? 1 : 2);
   if (!isUnstorable) model = migrate(model) ?? model;

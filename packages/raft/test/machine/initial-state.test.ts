@@ -12,7 +12,6 @@ test("commands fail with the reason on every member, and work after a restart wi
   };
   const shop = defineMachine({
     version: 1,
-    strict: true,
     codec: { ...defaultCodec, encode },
     initial: { name: "catalog", sold: 0 },
     commands: {

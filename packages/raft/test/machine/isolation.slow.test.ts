@@ -8,7 +8,7 @@ import { sampled } from "@quorate/test-support";
 import { describe, expect, test } from "vitest";
 import { type DefinedMachine, defineMachine } from "../../src/index.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
-import { LocalLeader, localClient, localNode } from "./local.js";
+import { classicClient, LocalLeader, localNode } from "./local.js";
 
 type Method = (...args: unknown[]) => unknown;
 type Values = ReturnType<typeof valuesOf>;
@@ -75,7 +75,7 @@ async function start(type: string, isChanged: boolean) {
   const initial = initialState();
   const definition = defineMachine({ version: 1, initial, commands });
   const leader = new LocalLeader(definition, undefined, { maxEntryBytes: 2 ** 20 }).settle();
-  const { machine, client } = type === "versioned" ? leader : localClient(defineMachine({ initial, commands }));
+  const { machine, client } = type === "versioned" ? leader : classicClient(definition);
   // A versioned machine logs its initial state together with the first command.
   await (isChanged ? client.change(valuesOf(8)) : client.get());
   const { node } = localNode(leader);

@@ -24,7 +24,6 @@ let runs = 0;
 const constant = (): number => Math.min(++runs, 1);
 const counter = defineMachine({
   version: 1,
-  strict: true,
   initial: { count: 0 },
   commands: { add: (state) => ++state.count },
   queries: { constant },

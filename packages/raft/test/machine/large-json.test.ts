@@ -1,6 +1,6 @@
 /** Decoding a classic snapshot in runs gives what decoding it whole gives. */
 import { expect, test } from "vitest";
-import { decodeLargeJson } from "../../src/machine/classic/large-json.js";
+import { decodeLargeJson } from "../../src/machine/classic/snapshot.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
 import { SeededRandom } from "../../src/sim/ports/random.js";
 

@@ -8,7 +8,7 @@ import { CommandError, defineMachine, plainCopy } from "../../src/index.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { createTestMachine } from "../../src/testing.js";
-import { LocalLeader, localClient, replayed, restored, withStrictness } from "./local.js";
+import { LocalLeader, replayed, restored } from "./local.js";
 
 /** library-cases.cjs explains the traits and the input. */
 interface Case {
@@ -156,19 +156,17 @@ class Comparison {
   model: Shop;
   readonly #cases: readonly Case[];
   readonly #random: SeededRandom;
-  readonly #strict: boolean;
   readonly #readsClock: boolean;
   readonly #calls = new Map<Case, number>();
 
-  constructor(seed: number, strict: boolean, { readsClock = false } = {}) {
-    this.#strict = strict;
+  constructor(seed: number, { readsClock = false } = {}) {
     this.shape = shapeOf(seed);
     this.#cases = casesOf(seed);
     this.#random = new SeededRandom(seed);
     this.#readsClock = readsClock;
     this.initial = shopOf(this.shape);
     this.model = shopOf(this.shape);
-    this.definition = defineMachine({ version: 1, strict, initial: this.initial, commands: this.commands });
+    this.definition = defineMachine({ version: 1, initial: this.initial, commands: this.commands });
   }
 
   readonly commands = {
@@ -219,7 +217,7 @@ class Comparison {
       Object.assign(state, { results });
     };
     const migrations = { 2: (state: Shop) => migrate(state, (...args) => this.#counted(...args)) };
-    const next = defineMachine({ version: 2, strict: this.#strict, initial: this.initial, commands: this.commands, migrations });
+    const next = defineMachine({ version: 2, initial: this.initial, commands: this.commands, migrations });
     const expected = plainCopy(this.model);
     migrate(expected, runCase);
     const label = `migration with the reads [${reads}]: ${this.#cases.map(({ name }) => name).join("; ")}`;
@@ -267,10 +265,10 @@ const LONG = 21_000;
 /** So close to that limit that it falls inside the library's work. */
 const almostLong = (seed: number): number => 19_995 - ((seed * 37) % 120);
 
-describe.each(withStrictness(SEEDS))("seed %i, strict: %s", (seed, strict) => {
+describe.each(SEEDS)("seed %i", (seed) => {
   test("on a leader", async () => {
-    const comparison = new Comparison(seed, strict);
-    const { definition, commands } = comparison;
+    const comparison = new Comparison(seed);
+    const { definition } = comparison;
     const context = { maxEntryBytes: MAX_ENTRY_BYTES };
     const running = new LocalLeader(definition, undefined, context).settle();
     await comparison.checkCommands((batch) => {
@@ -285,10 +283,6 @@ describe.each(withStrictness(SEEDS))("seed %i, strict: %s", (seed, strict) => {
     await comparison.checkState("the leader", () => running.machine.state);
     await comparison.checkState("a follower", () => replayed(definition, running.log).state);
 
-    const classic = localClient(defineMachine({ initial: comparison.model, commands })).machine;
-    await comparison.checkQueries("classic", (query) => classic.read(query), [seed % 4 === 0 ? LONG : 0]);
-    await comparison.checkState("the classic machine", () => classic.state);
-
     await comparison.checkMigration([[almostLong(seed)], [0, 0, LONG], [LONG]][seed % 4] ?? [], (next) => {
       const migrated = new LocalLeader(next, restored(next, running.machine), context).settle();
       return migrated.executor.status().stateVersion === 2 ? migrated.machine.state : migrated.warnings;
@@ -297,7 +291,7 @@ describe.each(withStrictness(SEEDS))("seed %i, strict: %s", (seed, strict) => {
   });
 
   test("in a test machine", async () => {
-    const comparison = new Comparison(seed, strict, { readsClock: true });
+    const comparison = new Comparison(seed, { readsClock: true });
     const machine = createTestMachine(comparison.definition, { now: NOW, maxEntryBytes: MAX_ENTRY_BYTES });
     await comparison.checkCommands((batch) => batch.map((args) => () => machine.client.run(...args)));
     await comparison.checkQueries("test", (query) => machine.client.read(query), [seed % 4 === 1 ? LONG : 0]);

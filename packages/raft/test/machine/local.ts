@@ -1,16 +1,44 @@
 /** Runs a defined machine without a node. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { DefinedMachine, MachineDefinition } from "../../src/index.js";
+import { type DefinedMachine, type MachineDefinition, plainCopy, withChecksums } from "../../src/index.js";
+import { defaultCodec } from "../../src/machine/values/codec.js";
 import { type Executor, executorOf, type LeaderContext, type MachineLeader } from "../../src/runtime/api/executor.js";
 import type { RaftNode, ReadOptions } from "../../src/runtime/index.js";
+import { mixedBytes } from "../../src/runtime/mix.js";
 import type { SeededRandom } from "../../src/sim/index.js";
 
-export function localClient<State, Commands>(definition: MachineDefinition<State, Commands>, machine = definition()) {
+/** Puts the commands themselves in the log, as a classic machine did, so that the instance replays them. */
+export function classicClient<State, Commands>(definition: MachineDefinition<State, Commands>, machine = definition()) {
   const node: Pick<RaftNode<DefinedMachine<State>>, "propose" | "read"> = {
     propose: async (data) => ({ result: machine.apply([{ index: 1, term: 1, data }])[0] ?? new Uint8Array(), index: 1, term: 1 }),
     read: async (query) => query(machine),
   };
   return { machine, client: definition.client(node) };
+}
+
+/** A byte-level state machine that runs a definition's commands on every member. It stores what a classic machine stored. */
+export function classic<State>(definition: () => DefinedMachine<State>): () => DefinedMachine<State> {
+  return () => {
+    const inner = definition();
+    const encoded = (): Uint8Array => defaultCodec.encode(plainCopy(inner.state));
+    return {
+      get state() {
+        return inner.state;
+      },
+      read: (query) => inner.read(query),
+      apply(entries) {
+        const checksums: number[] = [];
+        const results = entries.map((entry) => {
+          const [result = new Uint8Array()] = inner.apply([entry]);
+          checksums.push(mixedBytes(mixedBytes(0, encoded()), result));
+          return result;
+        });
+        return withChecksums(results, checksums);
+      },
+      snapshot: () => [encoded()],
+      restore: (chunk, last) => inner.restore(chunk, last),
+    };
+  };
 }
 
 /** Returns a new instance that has restored a snapshot of `machine`, or the given chunks. */
@@ -61,11 +89,10 @@ export class LocalLeader<State, Commands> {
   batch(commands: readonly Uint8Array[] = [], isAhead = false): Uint8Array[] {
     const batch = this.leader.begin(isAhead);
     const own = [...batch.own].filter((entry) => entry !== null);
-    if (batch.commands === "log") return [...own, ...commands];
     const entries: Uint8Array[] = [];
-    while (entries.length < commands.length && !batch.isBroken())
+    while (entries.length < commands.length)
       batch.slice(() => entries.push(batch.execute(commands[entries.length] as Uint8Array)) < commands.length);
-    return batch.isBroken() ? [] : [...own, ...entries];
+    return [...own, ...entries];
   }
 
   apply(entries: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
@@ -126,10 +153,4 @@ export function replayed<State>(create: () => DefinedMachine<State>, log: readon
   const machine = create();
   machine.apply(log.map((data, index) => ({ index: index + 1, term: 1, data })));
   return machine;
-}
-
-/** The `drafts` suite runs every seed with both values of `strict`. The default run repeats only every third seed with it. */
-export function withStrictness(seeds: readonly number[]): (readonly [seed: number, strict: boolean])[] {
-  const strictSeeds = seeds.filter((seed) => process.env["DIFFERENTIAL_SEEDS"] !== undefined || seed % 3 === 0);
-  return [...seeds.map((seed) => [seed, false] as const), ...strictSeeds.map((seed) => [seed, true] as const)];
 }

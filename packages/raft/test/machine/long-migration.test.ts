@@ -7,7 +7,7 @@ import { statusOf } from "../../src/runtime/group/status/status.js";
 import { VirtualNodes } from "../runtime/virtual-nodes.js";
 
 const NAMES = ["a", "b", "c"];
-const options = { strict: true, initial: [] as string[], commands: { noop() {} } };
+const options = { initial: [] as string[], commands: { noop() {} } };
 const first = defineMachine({ version: 1, ...options });
 
 /** Deploys a migration that takes `workMs`, and whose result takes several batches. */

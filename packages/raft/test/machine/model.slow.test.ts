@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineMachine, type MachineCodec, Rejection } from "../../src/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
-import { LocalLeader, localClient, replayed, restored } from "./local.js";
+import { classicClient, LocalLeader, replayed, restored } from "./local.js";
 
 type Container = Record<string, unknown> | unknown[] | Map<unknown, unknown> | Set<unknown>;
 
@@ -95,17 +95,17 @@ function run(state: Record<string, unknown>, seed: number, rejects: boolean): st
   return seen;
 }
 
-test.each(CODECS)("random commands match plain JavaScript, with %s", async (_, options) => {
-  const definition = defineMachine({ initial, commands: { run }, ...options });
+test.each(CODECS)("random classic commands match plain JavaScript, with %s", async (_, options) => {
+  const definition = defineMachine({ version: 1, initial, commands: { run }, ...options });
   const commands = fc.array(fc.tuple(fc.nat(), fc.boolean()), { minLength: 10, maxLength: 25 });
   const property = fc.asyncProperty(commands, async (steps) => {
     let model = unshared(initial) as Container;
-    const running = localClient(definition);
+    const running = classicClient(definition);
     for (const [seed, rejects] of steps) {
       const next = unshared(model) as Container;
       const expected = mutate(next, seed);
       if (!rejects) model = unshared(next) as Container;
-      for (const { client, machine } of [localClient(definition, restored(definition, running.machine)), running]) {
+      for (const { client, machine } of [classicClient(definition, restored(definition, running.machine)), running]) {
         const seen = await client
           .run(seed, rejects)
           .catch((error: unknown) => (error instanceof Rejection ? error.details : error));

@@ -18,6 +18,7 @@ const context = new AsyncLocalStorage<string>();
 
 const define = (more: object = {}) =>
   defineMachine({
+    version: 1,
     initial: { orders: [] as string[] },
     commands: { order: (state, item: string) => state.orders.push(item) },
     queries: {
@@ -42,7 +43,7 @@ afterEach(() => void vi.restoreAllMocks());
 const KINDS = {
   "a classic machine": {},
   "a versioned machine": { version: 1 },
-  "a strict machine": { version: 1, strict: true },
+  "a strict machine": { version: 1 },
   "a machine without a time limit": { version: 1, timeLimitMs: Number.POSITIVE_INFINITY },
 };
 
@@ -96,7 +97,7 @@ describe.each(Object.entries(KINDS))("on the nodes of %s", (_kind, options) => {
 });
 
 describe("on a test machine", () => {
-  const shop = define({ version: 1, strict: true });
+  const shop = define({ version: 1 });
 
   it("queries and watches work", async () => {
     const machine = createTestMachine(shop);

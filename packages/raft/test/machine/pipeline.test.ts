@@ -18,7 +18,6 @@ const range = (length: number, first = 1): number[] => Array.from({ length }, (_
 const counterOf = (version: number, onAdd = (): void => undefined) =>
   defineMachine({
     version,
-    strict: true,
     initial: { count: 0, rung: [] as string[], queue: range(300, -299).map((id) => ({ id, next: id + 1 })) },
     migrations: version === 1 ? {} : { 2: (state: { rung: string[] }) => void state.rung.push("migrated") },
     limits: { timers: 2 },

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { runInNewContext, runInThisContext } from "node:vm";
 import { describe, expect, test } from "vitest";
 import { defineMachine, plainCopy } from "../../src/index.js";
-import { LocalLeader, localClient, restored } from "./local.js";
+import { classicClient, LocalLeader, restored } from "./local.js";
 
 const foreign = (source: string): object => runInNewContext(`(${source})`) as object;
 /** Unlike `toEqual`, this compares prototypes by identity. */
@@ -30,8 +30,8 @@ describe.each([
   test("is accepted in arguments, initial, queries and versioned commands", async () => {
     const { client } = start();
     const values = [
-      await localClient(defineMachine({ initial, commands })).client.put(foreign(source)),
-      defineMachine({ initial: foreign(source), commands })().state,
+      await classicClient(defineMachine({ version: 1, initial, commands })).client.put(foreign(source)),
+      defineMachine({ version: 1, initial: foreign(source), commands })().read((state) => state),
       await client.read(() => foreign(source)),
       await client.create(source),
       await client.read((state) => state.value),
@@ -47,12 +47,10 @@ describe.each([
     expect(isLocal(await migrated(() => foreign(source)).client.read((state) => state), source)).toBe(true);
   });
 
-  test("is refused if a classic command creates it, also before a conversion", async () => {
-    for (const version of [undefined, 1]) {
-      const { client } = localClient(defineMachine({ version, initial, commands }));
-      await expect(client.create(source)).rejects.toThrow("use plain data");
-      await expect(client.copy(source)).rejects.toThrow("use plain data");
-    }
+  test("is refused if a classic command creates it", async () => {
+    const { client } = classicClient(defineMachine({ version: 1, initial, commands }));
+    await expect(client.create(source)).rejects.toThrow("use plain data");
+    await expect(client.copy(source)).rejects.toThrow("use plain data");
   });
 });
 

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 
 const PROGRAM = `
 import { defineMachine } from "@quorate/raft";
-const previews = defineMachine({ initial: [], commands: { add: (state, body) => state.push({ text: body.slice(0, 40) }) } });
+const previews = defineMachine({ version: 1, initial: [], commands: { add: (state, body) => state.push({ text: body.slice(0, 40) }) } });
 const machine = previews();
 gc();
 const before = process.memoryUsage().heapUsed;

@@ -2,7 +2,7 @@
  * A slow function gets an ordinary error and starves no other call, and a process pause fails no function. The clock is virtual.
  */
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { defineMachine } from "../../src/index.js";
+import { defineMachine, plainCopy } from "../../src/index.js";
 import { createClock } from "../../src/platform/clock.js";
 import type { Stopwatch } from "../../src/runtime/api/time-limit.js";
 import { Reads } from "../../src/runtime/group/reads.js";
@@ -11,29 +11,21 @@ import { LocalLeader } from "./local.js";
 
 afterEach(() => void vi.restoreAllMocks());
 
-const TIMING = { id: "a", heartbeatIntervalMs: 100, electionTimeoutMs: 1000 };
+const TIMING = { heartbeatIntervalMs: 100, electionTimeoutMs: 1000 };
 const STOPPED = "it was stopped after 500 ms (timeLimitMs)";
 
 type State = { count: number };
 type Body = (this: { readonly version: number }, state: State, pass: (ms: number) => void) => unknown;
 
-function start(body: Body, options: { readonly allowTermination?: boolean; readonly timeLimitMs?: number } = {}) {
+function start(body: Body) {
   let now = 0;
   const pass = (ms: number): void => {
     now += ms * 1000;
   };
-  /** The time after which each slice would have been terminated. */
-  const guards: number[] = [];
-  const runWithin = (limitMs: number, steps: () => void): boolean => {
-    guards.push(limitMs);
-    steps();
-    return true;
-  };
-  const slices = new TimeSlices({ ...createClock(), now: () => now, runWithin }, TIMING);
+  const slices = new TimeSlices({ ...createClock(), now: () => now }, TIMING);
   const calls: string[] = [];
   const machine = defineMachine({
     version: 1,
-    ...options,
     initial: { count: 0 },
     commands: {
       add(state) {
@@ -52,7 +44,7 @@ function start(body: Body, options: { readonly allowTermination?: boolean; reado
   const leader = new LocalLeader(machine, undefined, {
     slices: { run: (limit, step) => slices.run(sliceLimitOf(limit, undefined, TIMING), step) },
   }).settle();
-  return { machine, leader, slices, calls, guards, pass, elapsedMs: () => now / 1000 };
+  return { machine, leader, slices, calls, pass, elapsedMs: () => now / 1000 };
 }
 
 const endless: Body = (state, pass) => {
@@ -65,7 +57,7 @@ const endless: Body = (state, pass) => {
 describe("a function that exceeds its limit", () => {
   test("gets an ordinary error from the state, so its finally blocks run", async () => {
     let hasCleanedUp = false;
-    const { leader, slices, elapsedMs } = start(function (state, pass) {
+    const { leader, elapsedMs } = start(function (state, pass) {
       try {
         endless.call(this, state, pass);
       } finally {
@@ -73,7 +65,7 @@ describe("a function that exceeds its limit", () => {
       }
     });
     await expect(leader.client.work()).rejects.toThrow(`the command work failed and changed nothing: ${STOPPED}`);
-    expect([hasCleanedUp, slices.damage, leader.machine.state.count]).toEqual([true, null, 0]);
+    expect([hasCleanedUp, leader.machine.state.count]).toEqual([true, 0]);
     expect(elapsedMs()).toBeLessThan(520);
   });
 
@@ -101,34 +93,28 @@ describe("a function that exceeds its limit", () => {
     await expect(leader.client.work()).rejects.toThrow(`the command work failed and changed nothing: ${STOPPED}`);
   });
 
-  test.each([
-    [undefined, 0],
-    [undefined, 600],
-    [3000, 0],
-    [3000, 3100],
-    [1, 0],
-  ])("with timeLimitMs %s and a pause of %i ms, gets the error before it would be terminated", async (timeLimitMs, pauseMs) => {
-    const durations: number[] = [];
-    const { leader, guards, elapsedMs } = start(
-      function (state, pass) {
-        const begin = elapsedMs();
-        pass(pauseMs);
-        try {
-          endless.call(this, state, pass);
-        } finally {
-          durations.push(elapsedMs() - begin);
-        }
-      },
-      { ...(timeLimitMs !== undefined && { timeLimitMs }) },
-    );
-    await expect(leader.client.work()).rejects.toThrow("it was stopped");
-    expect(Math.max(...durations)).toBeLessThan(Math.min(...guards) - 50);
-  });
+  const rows = Array.from({ length: 1000 }, (_, id) => ({ id }));
+  const large = {
+    rows,
+    map: new Map(plainCopy(rows).entries()),
+    set: new Set(rows.keys()),
+    table: Object.fromEntries(plainCopy(rows).entries()),
+  };
 
-  test("is not guarded with allowTermination: false, but still gets the error", async () => {
-    const { leader, guards } = start(endless, { allowTermination: false });
-    await expect(leader.client.work()).rejects.toThrow(STOPPED);
-    expect(guards).toEqual([]);
+  test.each<(state: typeof large) => unknown>([
+    (state) => [...state.rows],
+    (state) => [...state.map],
+    (state) => [...state.map.keys()],
+    (state) => [...state.set],
+    (state) => [...state.set.entries()],
+    (state) => Object.keys(state.table),
+    (state) => plainCopy(state.rows),
+  ])("is stopped in the scan %#", async (scan) => {
+    let now = 0;
+    const slices = new TimeSlices({ ...createClock(), now: () => (now += 1000) }, TIMING);
+    const run: TimeSlices["run"] = (limit, step) => slices.run(sliceLimitOf(limit, undefined, TIMING), step);
+    const machine = defineMachine({ version: 1, initial: large, commands: { scan: (state) => void scan(state) } });
+    await expect(new LocalLeader(machine, undefined, { slices: { run } }).client.scan()).rejects.toThrow(STOPPED);
   });
 });
 
@@ -148,22 +134,10 @@ describe("a pause", () => {
 
   test.each([
     [600, 50],
-    [60_000, 1],
+    [60_000, 50],
   ])("of %i ms does not count toward a command of %i ms", async (pauseMs, workMs) => {
     const { leader, calls } = pausedOnce(pauseMs, workMs);
     expect([await leader.client.work(), calls]).toEqual([10, ["work"]]);
-  });
-
-  test("that brings a command close to termination makes it run again, and take effect once", async () => {
-    const { leader, calls } = pausedOnce(690, 50);
-    expect([await leader.client.work(), calls, leader.warnings]).toEqual([10, ["work", "work"], []]);
-  });
-
-  test("that brings a timer close to termination makes it run again, and take effect once", async () => {
-    const { leader } = pausedOnce(690, 50);
-    await leader.client.later("work");
-    while (leader.executor.status().timers > 0) leader.apply(leader.batch());
-    expect([leader.machine.state.count, leader.warnings]).toEqual([10, []]);
   });
 });
 
@@ -207,7 +181,7 @@ describe("many calls that exceed the time limit", () => {
     for (const name of ["slow", "slow", "slow", "quick"]) {
       const query = (state: State) => name === "slow" && endless.call({ version: 1 }, state, pass);
       const run = (stopwatch: Stopwatch) => void Reflect.apply(leader.machine.read, leader.machine, [query, stopwatch]);
-      const limit = { ms: 500, allowTermination: true };
+      const limit = { ms: 500 };
       const settle = (error: { code: string } | null) => settled.push(`${name}: ${error?.code ?? "ok"}`);
       reads.add({ since: { time: 0 }, timeout: 1e12, settled: false, settle, query: { limit, name: () => name, run } }, 0);
     }

@@ -54,11 +54,6 @@ describe("the client", () => {
   });
 
   test("invalid arguments are refused", () => {
-    const commands = { noop() {} };
-    expect(() => createTestMachine(defineMachine({ initial: {}, commands }))).toThrow("add version");
-    expect(() => createTestMachine(defineMachine({ version: 1, holdAtVersion: 0, initial: {}, commands }))).toThrow(
-      "remove hold",
-    );
     expect(() => createTestMachine({} as typeof alarms)).toThrow("pass the result of defineMachine");
     expect(() => createTestMachine(alarms, { now: "soon" })).toThrow('now is "soon"');
     for (const ms of [-1, 0.5, Number.NaN, Number.POSITIVE_INFINITY]) expect(() => start().advance(ms)).toThrow(`ms is ${ms}`);

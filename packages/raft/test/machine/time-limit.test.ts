@@ -1,8 +1,7 @@
-/** User code that ignores the time limit is terminated and fails alone, and failures are reported. */
+/** User code that exceeds the time limit fails alone, and failures are reported. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { CommandError, defineMachine } from "../../src/index.js";
-import { Pipeline } from "../../src/machine/versioned/pipeline.js";
 import { createClock } from "../../src/platform/clock.js";
 import type { UserCodeSlices } from "../../src/runtime/api/executor.js";
 import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
@@ -11,18 +10,17 @@ import { LocalLeader, replayed } from "./local.js";
 afterEach(() => void vi.useRealTimers());
 
 const LIMIT_MS = 250;
-const TIMING = { id: "a", heartbeatIntervalMs: 100, electionTimeoutMs: 2 * LIMIT_MS };
+const TIMING = { heartbeatIntervalMs: 100, electionTimeoutMs: 2 * LIMIT_MS };
 const STOPPED = `it was stopped after ${LIMIT_MS} ms (timeLimitMs)`;
 
-/** Ends by itself, so that a missing limit fails the test instead of hanging it. */
-function block(ms = 8 * LIMIT_MS): void {
+function block(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }
 
-/** Terminates a function after 325 ms. */
-function realSlices(): UserCodeSlices {
-  const clock = { ...createClock(), alert: () => undefined };
-  const slices = new TimeSlices(clock, TIMING);
+let now = 0;
+
+function virtualSlices(): UserCodeSlices {
+  const slices = new TimeSlices({ ...createClock(), now: () => now }, TIMING);
   return { run: (limit, step) => slices.run(sliceLimitOf(limit, undefined, TIMING), step) };
 }
 
@@ -33,14 +31,14 @@ const worker = (version: number, timeLimitMs?: number) =>
     timeLimitMs,
     initial: { count: 0 },
     events: {} as { counted: null },
-    migrations: version === 2 ? { 2: () => block() } : {},
+    migrations: version === 2 ? { 2: () => (now += 2000 * LIMIT_MS) } : {},
     commands: {
       add: (state) => ++state.count,
-      hang(state, ms?: number) {
+      hang(state) {
         state.count += 100;
         this.emit("counted", null);
         leaked.push(() => this.emit("counted", null));
-        block(ms);
+        for (let ms = 0; ms < 2 * LIMIT_MS && state.count > 0; ms += 1) now += 1000;
       },
       later(_state, name: "add" | "hang") {
         return this.after(0, name);
@@ -52,9 +50,9 @@ const worker = (version: number, timeLimitMs?: number) =>
 const v1 = worker(1);
 const [add, hang] = [v1.prepare("add"), v1.prepare("hang")];
 
-describe("termination", () => {
+describe("the time limit", () => {
   test("a command that is stopped is named and changes nothing, and the rest of its batch succeeds", () => {
-    const leader = new LocalLeader(v1, v1(), { slices: realSlices() });
+    const leader = new LocalLeader(v1, v1(), { slices: virtualSlices() });
     const [first, stopped, last] = leader.run([add.command, hang.command, add.command]) as [Uint8Array, Uint8Array, Uint8Array];
     expect([add.decode(first), add.decode(last)]).toEqual([1, 2]);
     expect(() => hang.decode(stopped)).toThrow(CommandError);
@@ -64,32 +62,16 @@ describe("termination", () => {
     expect(leaked.at(-1)).toThrow("was used after the command had returned");
   });
 
-  test("a termination in user code requests a restart once, and one in library code does not", () => {
-    const alerts: string[] = [];
-    const slices = new TimeSlices({ ...createClock(), alert: (message) => void alerts.push(message) }, TIMING);
-    const limit = { ms: LIMIT_MS, allowTermination: true };
-    expect([slices.run(limit, () => block() ?? false)?.kind, slices.damage]).toEqual(["interrupted", null]);
-    for (const _ of [1, 2]) expect(slices.run(limit, (stopwatch) => stopwatch.time(block) ?? false)?.kind).toBe("terminated");
-    expect(alerts).toEqual([expect.stringContaining("restart member a")]);
-    expect(slices.damage).toBe(alerts[0]);
-  });
-
-  test("with a custom codec, a termination between functions asks for a restart too", () => {
-    const slices = new TimeSlices({ ...createClock(), alert: () => undefined }, TIMING);
-    slices.run({ ms: LIMIT_MS, allowTermination: true, hasCustomCodec: true }, () => block() ?? false);
-    expect(slices.damage).toContain("restart member a");
-  });
-
   test("timeLimitMs replaces the default", async () => {
     const patient = worker(1, Number.POSITIVE_INFINITY);
-    const leader = new LocalLeader(patient, patient(), { slices: realSlices() });
-    await leader.client.hang(2 * LIMIT_MS);
+    const leader = new LocalLeader(patient, patient(), { slices: virtualSlices() });
+    await leader.client.hang();
     expect(leader.machine.state.count).toBe(100);
     expect(() => worker(1, 0)).toThrow("timeLimitMs is 0: it must be a whole number");
   });
 
   test("a timer that is stopped stays pending, and a batch runs commands after one such timer", () => {
-    const leader = new LocalLeader(v1, v1(), { slices: realSlices() });
+    const leader = new LocalLeader(v1, v1(), { slices: virtualSlices() });
     leader.run((["add", "hang", "hang"] as const).map((name) => v1.prepare("later", name).command));
     leaked.length = 0;
     while (leaked.length === 0) leader.apply(leader.batch([add.command]));
@@ -101,33 +83,16 @@ describe("termination", () => {
     ]);
   });
 
-  test("a migration that is stopped changes nothing, and commands continue", async () => {
+  test("a slow migration fails when it returns, and is not repeated forever", () => {
     const v2 = worker(2);
-    const leader = new LocalLeader(v2, replayed(v2, new LocalLeader(v1).settle().log), { slices: realSlices() });
-    expect(await leader.client.add()).toBe(1);
+    const migrations = { tryStart: () => true, failed() {}, overran: vi.fn<() => void>() };
+    const leader = new LocalLeader(v2, replayed(v2, new LocalLeader(v1).settle().log), { slices: virtualSlices(), migrations });
+    leader.apply(leader.batch());
+    expect(migrations.overran).toHaveBeenCalledOnce();
     expect(leader.executor.status().stateVersion).toBe(1);
     expect(leader.warnings).toEqual([
       expect.stringContaining(`the migration to version 2 failed and changed nothing: ${STOPPED}`),
     ]);
-  });
-
-  test("a slice that is terminated outside a command blames no command, and invalidates the batch", () => {
-    const batch = new LocalLeader(v1, v1(), { slices: realSlices() }).settle().leader.begin();
-    batch.slice(() => {
-      batch.execute(add.command);
-      block();
-      return false;
-    });
-    expect(batch.isBroken()).toBe(true);
-  });
-
-  test("a slice that is terminated while a command's effects are being recorded invalidates the batch", () => {
-    const leader = new LocalLeader(v1, v1(), { slices: realSlices() }).settle();
-    const batch = leader.leader.begin();
-    const record = vi.spyOn(Pipeline.prototype, "add").mockImplementation((entry) => block() ?? entry);
-    batch.slice(() => batch.execute(add.command) === null);
-    record.mockRestore();
-    expect(batch.isBroken()).toBe(true);
   });
 
   test("after a long slice, timers run before the next slice, and other callers go first", async () => {
@@ -137,7 +102,7 @@ describe("termination", () => {
     const other = (): number => order.push("other");
     setTimeout(() => setImmediate(() => order.push("heartbeat")), 5);
     expect(slices.mayStart(slow)).toBe(true);
-    slices.run({ ms: Number.POSITIVE_INFINITY, allowTermination: true }, () => block(20) ?? false);
+    slices.run({ ms: Number.POSITIVE_INFINITY }, () => block(20) ?? false);
     expect([slices.mayStart(slow), slices.mayStart(other)]).toEqual([false, false]);
     while (order.length < 3) await nextTurn();
     expect(order).toEqual(["heartbeat", "other", "slow"]);

@@ -3,12 +3,12 @@ import { deepStrictEqual } from "node:assert";
 import { randomUUID } from "node:crypto";
 import { inspect } from "node:util";
 import { afterEach, describe, expect, expectTypeOf, test, vi } from "vitest";
-import { CommandError, defineMachine, type MachineCommands, type MachineOptions, Rejection } from "../../src/index.js";
-import { classicSnapshot } from "../../src/machine/classic/snapshot.js";
+import { CommandError, defineMachine, Rejection } from "../../src/index.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
 import { StateTree } from "../../src/machine/values/state-tree.js";
 import { describeCommand, encodeAcknowledgement } from "../../src/machine/versioned/entries.js";
-import { LocalLeader, localClient, replayed, restored } from "./local.js";
+import { stateRecords } from "../../src/machine/versioned/snapshot.js";
+import { LocalLeader, replayed, restored } from "./local.js";
 
 afterEach(() => {
   vi.useRealTimers();
@@ -472,26 +472,40 @@ describe("migrations", () => {
 
 describe("conversion", () => {
   const commands = { add: (state: { count: number }, by: number) => (state.count += by) };
-  const classic = defineMachine({ initial: { count: 0 }, commands });
   const versioned = defineMachine({ version: 1, initial: { count: 0 }, commands });
 
-  test("while a member has no version, commands and snapshots stay readable for it", async () => {
-    const leader = new LocalLeader(versioned, versioned(), { members: () => [{ name: "b", code: { version: 0, allowed: 0 } }] });
-    await leader.client.add(2);
-    expect(replayed(classic, leader.log).state).toEqual({ count: 2 });
-    expect(restored(classic, leader.machine).state).toEqual({ count: 2 });
-    expect(leader.leader.warnings()).toEqual([expect.stringContaining("waiting for b to allow version 1")]);
+  test("while a classic member is running, commands fail and say why", async () => {
+    const members = () => [{ name: "b", code: { version: 0, allowed: 0 } }];
+    const { client, machine, leader } = new LocalLeader(versioned, replayed(versioned, [add(1)]), { members });
+    await expect(client.add(2)).rejects.toThrow("no command can run until b is upgraded");
+    expect([machine.state, leader.warnings()]).toEqual([{ count: 1 }, [expect.stringContaining("until b is upgraded")]]);
   });
 
-  test("with holdAtVersion 0, a snapshot from before the first command is readable without version", () => {
-    const held = defineMachine({ version: 1, holdAtVersion: 0, initial: { count: 0 }, commands });
-    expect(restored(classic, held()).state).toEqual({ count: 0 });
+  test("a snapshot from before the conversion keeps the state, and does not look empty to a classic member of 0.13.0", () => {
+    const machine = replayed(versioned, [add(3)]);
+    const [lookedEmpty, pristine] = [machine, versioned()].map((each) => Buffer.concat([...each.snapshot()]).subarray(0, 37));
+    expect(lookedEmpty).not.toEqual(pristine);
+    expect(new LocalLeader(versioned, restored(versioned, machine)).settle().machine).toMatchObject({
+      state: { count: 3 },
+      logBarrier: 1,
+    });
   });
 
-  test("a member that is down delays a conversion, but not a new cluster", () => {
+  test("a member that is down delays neither a conversion nor a new cluster", () => {
     const context = { members: () => [{ name: "b", code: null }] };
-    expect(new LocalLeader(versioned, replayed(versioned, [add(1)]), context).settle().log).toEqual([]);
-    expect(new LocalLeader(versioned, restored(versioned, versioned()), context).settle().log).toHaveLength(1);
+    for (const log of [[add(1)], []])
+      expect(new LocalLeader(versioned, replayed(versioned, log), context).settle().log).toHaveLength(1);
+  });
+
+  test("a member stops if it would have to replay a command that was written for a migrated state", () => {
+    const cents = defineMachine({
+      version: 2,
+      initial: { count: 0 },
+      commands,
+      migrations: { 2: (state) => (state.count *= 100) },
+    });
+    expect(() => replayed(cents, [add(1)])).toThrow("this code expects a migrated state");
+    expect(restored(cents, [Buffer.from('{"count":1}')]).state).toEqual({ count: 1 });
   });
 
   test("after a conversion, the code that replays the old log no longer matters", () => {
@@ -501,12 +515,6 @@ describe("conversion", () => {
     const changed = defineMachine({ version: 1, initial: { count: 50 }, commands: { add: (state) => (state.count *= 7) } });
     expect(replayed(changed, leader.log).state).toEqual({ count: 5 });
     expect(restored(versioned, leader.machine).logBarrier).toBe(2);
-  });
-
-  test("a member without version stops at a converted log or snapshot, and says why", () => {
-    const { log, machine } = new LocalLeader(versioned).settle();
-    expect(() => replayed(classic, log)).toThrow("deploy the definition with version");
-    expect(() => restored(classic, machine)).toThrow("deploy the definition with version");
   });
 
   test("a member stops if it would have to replay a command that has since gained a timer or an event", () => {
@@ -519,7 +527,7 @@ describe("conversion", () => {
         },
       },
     });
-    expect(() => replayed(eager, [add(1)])).toThrow("first deploy the unchanged commands with version: 1");
+    expect(() => replayed(eager, [add(1)])).toThrow("uses timers or events");
   });
 });
 
@@ -542,9 +550,9 @@ describe("large snapshots", () => {
     },
   };
 
-  test.each([undefined, 1])("with version %s, a snapshot is the state at its start, in many chunks", async (version) => {
-    const definition = defineMachine({ version, initial, commands });
-    const { client, machine } = version === undefined ? localClient(definition) : new LocalLeader(definition).settle();
+  test("a snapshot is the state at its start, in many chunks", async () => {
+    const definition = defineMachine({ version: 1, initial, commands });
+    const { client, machine } = new LocalLeader(definition).settle();
     const chunks: Uint8Array[] = [];
     for (const chunk of machine.snapshot()) await client.change(chunks.push(chunk));
     expect(chunks.length).toBeGreaterThan(15);
@@ -558,7 +566,7 @@ describe("large snapshots", () => {
   test("the keys of a large object are listed once", () => {
     const ownKeys = vi.fn<typeof Reflect.ownKeys>(Reflect.ownKeys);
     const tree = new StateTree({ nested: { object: new Proxy(initial.object, { ownKeys }) } }, false);
-    expect([...classicSnapshot(tree, defaultCodec)].length).toBeGreaterThan(3);
+    expect([...stateRecords(defaultCodec, tree.capture(), false)].length).toBeGreaterThan(3);
     expect(ownKeys).toHaveBeenCalledTimes(1);
   });
 
@@ -578,19 +586,17 @@ describe("definitions", () => {
     [{ version: 2, migrations: { async 2() {} } }, "it must be a synchronous function"],
     [{ version: 2, migrations: [() => undefined] }, "migrations is a list of 1"],
     [{ version: 2, migration: {} }, "did you mean migrations?"],
-    [{ version: 2, holdAtVersion: 3 }, "holdAtVersion is 3: it must be a whole number from 0 to 2"],
+    [{ version: 2, holdAtVersion: 3 }, "holdAtVersion is 3: it must be a whole number from 1 to 2"],
     [{ version: 1, limits: { events: 0 } }, "limits.events is 0"],
     [{ version: "1.2.3" }, 'version is "1.2.3": it must be a whole number from 1 to 10000'],
-    [{ version: 0, holdAtVersion: 0 }, "version is 0: it must be a whole number from 1 to 10000"],
-    [{ migrations: {} }, "migrations has no effect without version"],
+    [{ version: 0 }, "version is 0: it must be a whole number from 1 to 10000"],
   ])("%o is refused", (options, message) => {
-    expect(() => defineMachine({ initial: {}, commands, ...options })).toThrow(message);
+    expect(() => defineMachine({ version: 1, initial: {}, commands, ...options })).toThrow(message);
   });
 
-  test("a generic function can extend an unversioned definition, whose commands can call each other", async () => {
-    const withPing = <State extends object, Commands extends MachineCommands<State>>(options: MachineOptions<State, Commands>) =>
-      defineMachine({ ...options, commands: { ...options.commands, ping: () => "pong" } });
-    const machine = withPing({
+  test("commands can call each other", async () => {
+    const machine = defineMachine({
+      version: 1,
       initial: { count: 0 },
       commands: {
         add: (state, by: number) => (state.count += by),
@@ -600,8 +606,8 @@ describe("definitions", () => {
         },
       },
     });
-    const { client } = localClient(machine);
-    expect([await client.ping(), await client.addTwice(2)]).toEqual(["pong", 4]);
+    const { client } = new LocalLeader(machine);
+    expect(await client.addTwice(2)).toBe(4);
   });
 
   test("the compiler checks commands, timers and events", () => {

@@ -69,8 +69,8 @@ test("a change that cannot be stored, or is asynchronous, is refused and writes 
   expect(existsSync(target)).toBe(false);
 });
 
-test.each([{}, { holdAtVersion: 0 }])("a change is kept if the initial state was never logged: %j", async (options) => {
-  const machine = wallet(3, options)() as VersionedMachine<State>;
+test("a change is kept if the initial state was never logged", async () => {
+  const machine = wallet(3)() as VersionedMachine<State>;
   machine.rewrite(() => (machine.state.note = "repaired"));
   const definition = wallet(3);
   const { client } = new LocalLeader(definition, restored(definition, machine));

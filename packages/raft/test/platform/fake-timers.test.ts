@@ -8,7 +8,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { defineMachine, openRaftHost, openRaftNode, openReplica } from "../../src/index.js";
 import type { Ports } from "../../src/runtime/index.js";
 
-const counter = defineMachine({ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
+const counter = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
 const directories: string[] = [];
 
 afterEach(() => {

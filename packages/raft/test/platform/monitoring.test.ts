@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { freePorts } from "@quorate/test-support";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { defineMachine, type NodeLogger, openRaftHost, openRaftNode, openReplica, writeBackupFile } from "../../src/index.js";
+import { classic } from "../machine/local.js";
 
 const LONG_TIMEOUT = { timeout: 30_000 };
-const counter = defineMachine({ initial: { count: 0 }, commands: { add: (state) => (state.count += 1) } });
+const counter = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state) => (state.count += 1) } });
 const mailer = defineMachine({
   version: 1,
   initial: {},
@@ -169,13 +170,14 @@ test("the metrics report commands, the snapshot's size, the oldest event and rea
 
 test("a random number that no result shows is reported in the log and the metrics of every member", async () => {
   const lottery = defineMachine({
+    version: 1,
     initial: { ticket: 0 },
     commands: { draw: (state) => void Object.assign(state, { ticket: Math.random() }) },
   });
   const options = await optionsOf("a", "b");
   const loggers = [new Recorder(), new Recorder()];
   const nodes = await Promise.all(
-    loggers.map((logger, index) => closedLater(openRaftNode({ ...options(index), stateMachine: lottery, logger }))),
+    loggers.map((logger, index) => closedLater(openRaftNode({ ...options(index), stateMachine: classic(lottery), logger }))),
   );
   await lottery.client(nodes[0] ?? expect.unreachable(), { timeoutMs: LONG_TIMEOUT.timeout }).draw();
   for (const [position, node] of nodes.entries()) {

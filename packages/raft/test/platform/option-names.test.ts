@@ -9,7 +9,7 @@ import { defineMachine, openRaftHost, openRaftNode, openReplica, RaftError } fro
 const folder = mkdtempSync(join(tmpdir(), "quorate-names-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-const stateMachine = defineMachine({ initial: { count: 0 }, commands: { add: (state) => ++state.count } });
+const stateMachine = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
 let directories = 0;
 
 async function base() {

@@ -14,9 +14,8 @@ import {
   type RaftNodeOptions,
   Rejection,
 } from "../../src/index.js";
-import { NO_LIMIT } from "../../src/runtime/api/time-limit.js";
-import { TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
 import type { Ports } from "../../src/runtime/index.js";
+import { classic } from "../machine/local.js";
 
 const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };
 const eventually = <Value>(read: () => Value) => expect.poll(read, { timeout: GENEROUS_MS });
@@ -64,7 +63,7 @@ async function lead(node: RaftNode): Promise<void> {
   await eventually(() => node.transferLeadership({ to: id })).toBe(id);
 }
 
-function counter(options: { version?: number; holdAtVersion?: number } = {}, onRun = (): void => undefined) {
+function counter(options: { version: number; holdAtVersion?: number }, onRun = (): void => undefined) {
   return defineMachine({
     ...options,
     initial: { count: 0 },
@@ -180,11 +179,13 @@ describe("time limits", () => {
     expect(await client.read(({ count }) => block(300) ?? count)).toBe(1);
   });
 
-  test.each([undefined, 1])("with version %s, a slow query or watch fails alone", async (version) => {
-    const machine = defineMachine({ version, timeLimitMs: 250, initial: { count: 7 }, commands: { noop() {} } });
+  test("a slow query or watch fails alone", async () => {
+    const machine = defineMachine({ version: 1, timeLimitMs: 250, initial: { count: 7 }, commands: { noop() {} } });
     const [node] = await (await startCluster(1)).deployAll(machine);
     const { read } = machine.client(node, LONG_TIMEOUT);
-    const report = (): void => block(GENEROUS_MS);
+    const report = (state: { count: number }): void => {
+      while (state.count > 0) block(10);
+    };
     const message = expect.stringContaining("the query report failed: it was stopped after 250 ms (timeLimitMs)");
     for (const consistency of ["linearizable", "lease", "stale"] as const) {
       const queries = [({ count }: { count: number }) => count, report, () => 8];
@@ -195,28 +196,6 @@ describe("time limits", () => {
       ]);
     }
     await expect(machine.watch(node, report).next()).rejects.toMatchObject({ message });
-  });
-
-  test("a batch that is stopped between commands is discarded, and its commands take effect once", async () => {
-    const machine = counter({ version: 1 });
-    const nodes = await (await startCluster(3)).deployAll(machine);
-    await machine.client(nodes[0], LONG_TIMEOUT).add(0);
-    const run = vi.spyOn(TimeSlices.prototype, "run");
-    onTestFinished(() => run.mockRestore());
-    for (const [index, node] of nodes.entries()) {
-      run.mockImplementationOnce((limit, step) => {
-        step(NO_LIMIT);
-        return { kind: "interrupted", limitMs: limit.ms };
-      });
-      expect(await machine.client(node, LONG_TIMEOUT).add(1)).toBe(index + 1);
-    }
-    expect(run).toHaveBeenCalledTimes(6);
-  });
-
-  test("a classic command is never stopped, because every member must finish it", async () => {
-    const machine = defineMachine({ timeLimitMs: 1, initial: {}, commands: { slow: () => block(100) ?? "done" } });
-    const [node] = await (await startCluster(1)).deployAll(machine);
-    expect(await machine.client(node, LONG_TIMEOUT).slow()).toBe("done");
   });
 
   test("a repair runs on the leader, reaches every member, and is refused elsewhere", async () => {
@@ -231,12 +210,12 @@ describe("time limits", () => {
   });
 });
 
-test("a classic machine's divergence is printed without a logger", async () => {
+test("a divergence is printed without a logger", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
   onTestFinished(() => warn.mockRestore());
   let calls = 0;
-  const machine = defineMachine({ initial: { last: 0 }, commands: { draw: (state) => (state.last = ++calls) } });
-  const [a] = await (await startCluster(3)).deployAll(machine);
+  const machine = defineMachine({ version: 1, initial: { last: 0 }, commands: { draw: (state) => (state.last = ++calls) } });
+  const [a] = await (await startCluster(3)).deployAll(classic(machine));
   await machine.client(a, LONG_TIMEOUT).draw();
   await eventually(() => warn.mock.calls).toContainEqual([expect.stringContaining("have diverged"), "QuorateWarning"]);
 });
@@ -272,22 +251,20 @@ describe("deploys", () => {
     expect(await v2.client(a, { session: await a.openSession(LONG_TIMEOUT), ...LONG_TIMEOUT }).add(1)).toBe(3);
   });
 
-  test("an unversioned cluster is converted one member at a time, and its old log is dropped", async () => {
+  test("a classic cluster that was stopped is converted once a majority is back, and its old log is dropped", async () => {
     const { deploy, deployAll } = await startCluster(3);
-    const [classic, versioned] = [counter(), counter({ version: 1 })];
-    const [, , c] = await deployAll(classic);
-    await classic.client(c, LONG_TIMEOUT).add(1);
-    const a = await deploy("a", versioned);
-    await deploy("b", versioned);
-    await lead(a);
-    expect(await classic.client(c, LONG_TIMEOUT).add(1)).toBe(2);
-    expect(a.status().machine).toMatchObject({ stateVersion: 0, waitingFor: ["c"] });
-    const { lastLogIndex } = a.status();
-    const converted = await deploy("c", versioned);
-    await eventually(() => converted.status().firstLogIndex).toBeGreaterThan(lastLogIndex);
-    expect(converted.status().machine?.stateVersion).toBe(1);
-    expect(await versioned.client(converted, LONG_TIMEOUT).add(1)).toBe(3);
-    await expect(deploy("c", classic)).rejects.toThrow("deploy the definition with version");
+    const machine = counter({ version: 1 });
+    const old = await deployAll(classic(machine));
+    await machine.client(old[2], LONG_TIMEOUT).add(2);
+    const { lastLogIndex } = old[2].status();
+    await Promise.all(old.map((node) => node.close()));
+    const [a, b] = await Promise.all([deploy("a", machine), deploy("b", machine)]);
+    expect(await machine.client(a, { session: await a.openSession(LONG_TIMEOUT), ...LONG_TIMEOUT }).add(1)).toBe(3);
+    for (const node of [a, b, await deploy("c", machine)]) {
+      await eventually(() => node.status().machine?.stateVersion).toBe(1);
+      expect(node.status().firstLogIndex).toBeGreaterThan(lastLogIndex);
+      expect(await machine.client(node, LONG_TIMEOUT).read(({ count }) => count)).toBe(3);
+    }
   });
 });
 
@@ -303,25 +280,22 @@ test("a cluster that is imported from a versioned machine starts with that machi
 });
 
 describe("watch", () => {
-  test.each([{}, { version: 1 }])(
-    "with %o, it yields the current result, skips to the latest, and ends with the node",
-    async (options) => {
-      const { deployAll } = await startCluster(3);
-      const machine = counter(options);
-      const [a, b] = await deployAll(machine);
-      await machine.client(a, LONG_TIMEOUT).add(10);
-      const tens = machine.watch(b, ({ count }) => ({ tens: Math.floor(count / 10) }));
-      expect((await tens.next()).value).toEqual({ tens: 1 });
-      const next = tens.next();
-      for (const by of [1, 1, 8]) await machine.client(a, LONG_TIMEOUT).add(by);
-      expect((await next).value).toEqual({ tens: 2 });
-      for (const by of [10, 10]) await machine.client(b, LONG_TIMEOUT).add(by);
-      expect((await tens.next()).value).toEqual({ tens: 4 });
-      const last = tens.next();
-      await b.close();
-      expect((await last).done).toBe(true);
-    },
-  );
+  test("it yields the current result, skips to the latest, and ends with the node", async () => {
+    const { deployAll } = await startCluster(3);
+    const machine = counter({ version: 1 });
+    const [a, b] = await deployAll(machine);
+    await machine.client(a, LONG_TIMEOUT).add(10);
+    const tens = machine.watch(b, ({ count }) => ({ tens: Math.floor(count / 10) }));
+    expect((await tens.next()).value).toEqual({ tens: 1 });
+    const next = tens.next();
+    for (const by of [1, 1, 8]) await machine.client(a, LONG_TIMEOUT).add(by);
+    expect((await next).value).toEqual({ tens: 2 });
+    for (const by of [10, 10]) await machine.client(b, LONG_TIMEOUT).add(by);
+    expect((await tens.next()).value).toEqual({ tens: 4 });
+    const last = tens.next();
+    await b.close();
+    expect((await last).done).toBe(true);
+  });
 
   test("it continues when a snapshot replaces the state, and ends when its signal is aborted", async () => {
     const { deployAll, deaf } = await startCluster(3, { snapshotLogEntries: 5, trailingEntries: 0 });

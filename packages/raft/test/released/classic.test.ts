@@ -33,7 +33,6 @@ type Booking = ReturnType<typeof booking>;
 const sold: Record<string, number> = {};
 const seats = defineMachine({
   version: 1,
-  strict: true,
   initial: { seats: new Map<string, Booking>(), tags: new Set<string>(), total: 0n, sold },
   commands: {
     book(state, id: string, details: Booking) {

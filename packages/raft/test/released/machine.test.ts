@@ -21,6 +21,7 @@ const booking = (seat: number) => ({
 type Booking = ReturnType<typeof booking>;
 
 const seats = defineMachine({
+  version: 1,
   initial: { seats: new Map<string, Booking>(), tags: new Set<string>(), total: 0n },
   commands: {
     book(state, id: string, details: Booking) {

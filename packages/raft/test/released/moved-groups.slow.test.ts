@@ -11,7 +11,6 @@ import { afterAll, expect, onTestFinished, test } from "vitest";
 const FILES = JSON.parse(readFileSync(new URL("moved-groups-0.10.0.json", import.meta.url), "utf8")) as Record<string, string>;
 const lines = defineMachine({
   version: 1,
-  strict: true,
   initial: [] as string[],
   commands: { add: (state, line: string) => state.push(line) },
 });

@@ -13,7 +13,6 @@ const NAMES = ["a", "b", "c", "d"];
 const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };
 const lines = defineMachine({
   version: 1,
-  strict: true,
   initial: [] as string[],
   commands: { add: (state, line: string) => state.push(line) },
   queries: { all: (state) => state },

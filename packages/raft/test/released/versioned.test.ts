@@ -18,7 +18,6 @@ afterAll(() => processes.endAll());
 /** The log holds the effects of the commands that wrote the fixtures, so opening it does not need them. */
 const queue = defineMachine({
   version: 1,
-  strict: true,
   initial: { jobs: [] as { id: number }[], timers: new Map<number, number>() },
   events: {} as { taken: { id: number } },
   commands: {

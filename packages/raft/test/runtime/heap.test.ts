@@ -161,7 +161,7 @@ test("a local backup waits for the restore", () => {
 });
 
 test("a watch outlasts a restore during which its reads time out", async () => {
-  const machine = defineMachine({ initial: {}, commands: { noop() {} } })();
+  const machine = defineMachine({ version: 1, initial: {}, commands: { noop() {} } })();
   let [timeouts, runs] = [0, 0];
   const read = async (query: (machine: unknown) => unknown, { consistency }: ReadOptions): Promise<unknown> => {
     if (consistency === "stale" && ++timeouts <= 3) throw readTimedOut(null);
@@ -262,7 +262,6 @@ test("a campaign that is in progress ends when campaigns are suspended", () => {
 /** Restarts a single node, whose state takes 2 MiB, with a gauge and with the given version of its code. */
 function restarted(version: number, read: () => HeapReading) {
   const options = {
-    strict: true,
     initial: Array.from({ length: 512 }, () => ({ text: "x".repeat(4096) })),
     commands: { noop() {} },
   };
@@ -308,7 +307,7 @@ test.each<[string, (count: number) => HeapReading, number]>([
 
 test("a new cluster stores its initial state however full the heap is", () => {
   const initial = Array.from({ length: 512 }, () => ({ text: "x".repeat(4096) }));
-  const definition = defineMachine({ version: 1, strict: true, initial, commands: { noop() {} } });
+  const definition = defineMachine({ version: 1, initial, commands: { noop() {} } });
   const cluster = new VirtualNodes(["a"], { segmentBytes: 2 ** 23 }, () => ({ stateMachine: definition as never }));
   const node = cluster.node("a");
   cluster.kill("a");

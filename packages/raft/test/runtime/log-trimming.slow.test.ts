@@ -40,7 +40,7 @@ function countAfterRestart(world: VirtualNodes, name: string): number {
 
 test("neither an early nor a regular snapshot delays a migration", () => {
   const grow = (state: string[], mebibytes = 1): void => void state.push("x".repeat(mebibytes * MEBIBYTE));
-  const options = { strict: true, initial: [] as string[], commands: { grow } };
+  const options = { initial: [] as string[], commands: { grow } };
   const first = defineMachine({ version: 1, ...options });
   const second = defineMachine({ version: 2, ...options, migrations: { 2: (state: string[]) => grow(state) } });
   let definition = first;
@@ -69,7 +69,7 @@ test("neither an early nor a regular snapshot delays a migration", () => {
 });
 
 test("the log is still trimmed after a migration has failed", () => {
-  const options = { strict: true, initial: {}, commands: { look() {} } };
+  const options = { initial: {}, commands: { look() {} } };
   let definition = defineMachine({ version: 1, ...options }) as never;
   const world = new VirtualNodes(["a"], DEFAULT_SEGMENTS, () => ({ stateMachine: definition }));
   commit(world, world.lead(), 1);

@@ -6,7 +6,7 @@ import { type Read, Reads } from "../../src/runtime/group/reads.js";
 import { TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
 
 function newReads(): Reads {
-  const slices = new TimeSlices(createClock(), { id: "a", heartbeatIntervalMs: 100, electionTimeoutMs: 1000 });
+  const slices = new TimeSlices(createClock(), { heartbeatIntervalMs: 100, electionTimeoutMs: 1000 });
   return new Reads(
     () => slices,
     () => undefined,

@@ -3,11 +3,13 @@ import { expect, test } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { drawPlan, explainPlan, type Plan, simulate } from "../../src/sim/index.js";
 import { copyState, differences, valueText } from "../../src/sim/reports/state-diff.js";
+import { classic } from "../machine/local.js";
 
 const CALM = { seeds: 1, standby: 0, kinds: [], stormMicros: 2_000_000 };
 
 test("a broken invariant is reported with the last commands, their arguments and their results", () => {
   const seats = defineMachine({
+    version: 1,
     initial: { booked: 0 },
     commands: { book: (state, _seat: string, _by: { name: string }) => (state.booked += 1) },
   });
@@ -28,6 +30,7 @@ test("a broken invariant is reported with the last commands, their arguments and
 test("a divergence is traced to the command that caused it, with the path and both values", () => {
   let calls = 0;
   const seats = defineMachine({
+    version: 1,
     initial: { looks: 0, seats: new Map<string, { code: number }>() },
     commands: {
       look: (state) => (state.looks += 1),
@@ -39,7 +42,7 @@ test("a divergence is traced to the command that caused it, with the path and bo
   });
   const { timeline } = explainPlan(drawPlan(1, { ...CALM, nodes: 3 }), {
     name: "seats",
-    stateMachine: seats,
+    stateMachine: classic(seats),
     operation: (_random, { number }) => (number % 20 === 0 ? seats.operation("hold", "A17") : seats.operation("look")),
   });
   expect(timeline.join("\n")).toMatch(/hold\("A17"\)/);

@@ -8,7 +8,7 @@ test("a program receives a timer's change through a watch, and exits although it
     import { defineMachine } from "@quorate/raft";
     import { createTestCluster } from "@quorate/raft/testing";
     const commands = { arm() { this.after(11_000, "fire"); }, fire: (state) => ++state.count };
-    const alarm = defineMachine({ version: 1, strict: true, initial: { count: 0 }, commands });
+    const alarm = defineMachine({ version: 1, initial: { count: 0 }, commands });
     const node = (await createTestCluster(alarm)).node("b");
     await alarm.client(node).arm();
     (async () => { for await (const count of alarm.watch(node, (state) => state.count)) console.log(String(count)); })();`;

@@ -6,7 +6,6 @@ import { expect, test } from "vitest";
 
 const service = defineMachine({
   version: 1,
-  strict: true,
   initial: new Map<string, string>(),
   commands: { append: (state, key: string, text: string) => void state.set(key, (state.get(key) ?? "") + text) },
 });

@@ -4,12 +4,12 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { defineMachine, type StateMachine } from "../../src/index.js";
 import { parseTrace, Reference, VirtualDisk } from "../../src/sim/index.js";
 import { createTestCluster } from "../../src/testing.js";
+import { classic } from "../machine/local.js";
 
 const DAY_MS = 86_400_000;
 
 const notes = defineMachine({
   version: 1,
-  strict: true,
   initial: [] as string[],
   events: {} as { sent: string },
   commands: {
@@ -91,7 +91,6 @@ describe("faults", () => {
   test("a rolling deploy migrates the state, and old code then fails loudly", async () => {
     const v2 = defineMachine({
       version: 2,
-      strict: true,
       initial: [] as string[],
       migrations: { 2: (state) => void state.push("migrated") },
       commands: { count: (state) => state.length },
@@ -326,7 +325,7 @@ describe("an unreliable network", () => {
 
 describe("what a test sees", () => {
   const broken = (): never => expect.unreachable("a bug");
-  const definition = { strict: true, initial: {}, commands: { broken } } as const;
+  const definition = { initial: {}, commands: { broken } } as const;
   const v1 = defineMachine({
     ...definition,
     version: 1,
@@ -355,8 +354,8 @@ describe("what a test sees", () => {
   });
 
   test("a divergence names its command", async () => {
-    const random = defineMachine({ initial: {}, commands: { roll: (_state, _sides: number) => Math.random() } });
-    const cluster = await createTestCluster(random);
+    const random = defineMachine({ version: 1, initial: {}, commands: { roll: (_state, _sides: number) => Math.random() } });
+    const cluster = await createTestCluster(classic(random));
     await random.client(cluster.node("a")).roll(6);
     await expect(cluster.close()).rejects.toThrow("for entry 2 (term 1): roll [6]");
   });

@@ -17,7 +17,11 @@ const root = mkdtempSync("data-");
 const directory = join(root, "store");
 const CLI = "node_modules/quorate/dist/cli/main.js";
 const SECRET = "0123456789abcdef".repeat(4);
-const counter = defineMachine({ initial: new Map([["count", 1]]), commands: { set: (state) => state.set("count", 2) } });
+const counter = defineMachine({
+  version: 1,
+  initial: new Map([["count", 1]]),
+  commands: { set: (state) => state.set("count", 2) },
+});
 
 /** @param {import("quorate").Store} store */
 async function exercise(store) {
@@ -84,7 +88,7 @@ async function operate(data) {
     return (await promisify(execFile)(String(process.env["NODE_FOR_CLI"]), args)).stdout;
   };
   // The backup exceeds the socket's buffers.
-  const stateMachine = defineMachine({ initial: { text: "x".repeat(4_000_000) }, commands: { nothing() {} } });
+  const stateMachine = defineMachine({ version: 1, initial: { text: "x".repeat(4_000_000) }, commands: { nothing() {} } });
   const node = await openRaftNode({ id: "a", cluster: await clusterOf(["a"]), directory: data, stateMachine });
   assert.match(await quorate("backup", `${data}.backup`), /intact, 4\d{6} bytes/);
   // These commands together need more connections than may be open at once.

@@ -79,12 +79,10 @@ function untilCollected() {
 const log = () => see("logger");
 const logger = { debug: log, info: log, warn: log, error: log };
 
-/** @param {number} version @param {{ allowTermination?: boolean, timeLimitMs?: number }} [limits] */
-function define(version, limits) {
+/** @param {number} version */
+function define(version) {
   return defineMachine({
-    ...limits,
     version,
-    strict: true,
     initial: { count: 0 },
     events: /** @type {{ added: null }} */ ({}),
     migrations: version === 1 ? {} : { 2: () => see("migration") },
@@ -107,8 +105,6 @@ function define(version, limits) {
 }
 
 const [first, second] = [define(1), define(2)];
-const terminable = define(1, { allowTermination: true });
-const unlimited = define(1, { allowTermination: true, timeLimitMs: Number.POSITIVE_INFINITY });
 const CONSISTENCIES = /** @type {const} */ (["linearizable", "lease", "stale"]);
 
 /** @param {typeof first} definition */
@@ -156,9 +152,7 @@ async function useMachine(node) {
   await request("session", async () => first.client(node, { session: await node.openSession() }).add());
   for (const consistency of CONSISTENCIES) {
     await concurrently("read", (name) => first.client(node).read(() => see("query", name), { consistency }));
-    await concurrently("read", (name) => unlimited.client(node).read(() => see("query", name), { consistency }));
     await concurrently("read", (name) => node.read(() => see("node.read", name), { consistency }));
-    await concurrently("read", () => terminable.client(node).read(() => see("terminable query"), { consistency }));
   }
   await concurrently("repair", (name) => first.admin(node).repair(() => see("repair", name)));
   for (const watch of watches) await request("return", () => watch.return());
@@ -174,19 +168,7 @@ async function useNamedQueries(target) {
   await request("return", () => watch.return());
 }
 
-const OF_MACHINES = [
-  "factory",
-  "command",
-  "timer",
-  "handler",
-  "onError",
-  "watch",
-  "query",
-  "terminable query",
-  "named query",
-  "repair",
-  "logger",
-];
+const OF_MACHINES = ["factory", "command", "timer", "handler", "onError", "watch", "query", "named query", "repair", "logger"];
 
 /** @param {import("quorate").Store} store */
 async function useStore(store) {
@@ -316,10 +298,7 @@ const SUBJECTS = {
     await request("read", (name) => machine.client.read(() => see("query", name)));
     await request("repair", (name) => machine.admin.repair(() => see("repair", name)));
     request("deploy", () => machine.deploy(second));
-    const { client, admin } = createTestMachine(terminable);
-    await request("read", () => client.read(() => see("terminable query")));
-    await request("repair", () => admin.repair(() => see("terminable repair")));
-    await untilSeen("command", "timer", "handler", "query", "repair", "migration", "terminable query", "terminable repair");
+    await untilSeen("command", "timer", "handler", "query", "repair", "migration");
   },
   async "an embedded store and its client"(directory) {
     const store = await request("open", () => openStore({ directory, logger, listenClient: "127.0.0.1:0" }));

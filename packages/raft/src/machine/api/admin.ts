@@ -5,7 +5,6 @@ import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { readOption, wholeFrom } from "../../runtime/api/option-rules.js";
-import { isTerminable } from "../../runtime/api/time-limit.js";
 import type { MachineCodec } from "../values/codec.js";
 import { decodeResult } from "../values/messages.js";
 import type { Applied } from "../versioned/applied.js";
@@ -44,7 +43,7 @@ export function createAdmin(node: WatchedNode, codec: MachineCodec, options: Mac
       );
     const token = randomUUID();
     const handler = change.bind(definition.repairContext);
-    definition.repairs.set(token, isTerminable(definition.versioning.timeLimit) ? handler : bound(handler));
+    definition.repairs.set(token, bound(handler));
     try {
       const { result } = await node.propose(encodeRepair(token), { ...options, onlyInTerm: currentTerm });
       return decodeResult(codec, result) as Result;

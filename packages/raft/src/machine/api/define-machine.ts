@@ -8,15 +8,13 @@ import { readOption, withMethods } from "../../runtime/api/option-rules.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
 import { rejecting } from "../../runtime/facade/promised.js";
 import { routedQueryOf } from "../../runtime/facade/route.js";
-import { type Handler, Machine } from "../classic/machine.js";
-import { hiddenKeyWarning } from "../drafts/hidden-keys.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
 import { decodeResult, encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
 import { localized } from "../values/realms.js";
 import { roundTrip } from "../values/round-trip.js";
 import { InvalidValue, kindOf } from "../values/values.js";
-import { VersionedDefinition } from "../versioned/definition.js";
+import { type Handler, VersionedDefinition } from "../versioned/definition.js";
 import { VersionedMachine } from "../versioned/machine.js";
 import { checkVersioning } from "../versioned/options.js";
 import type { MachineCommands } from "../versioned/types.js";
@@ -27,7 +25,7 @@ import { callsByName } from "./named-queries.js";
 import { QueryTable } from "./query-table.js";
 import { ofState, readMachine, watch } from "./watch.js";
 
-const NEEDED = "{ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
+const NEEDED = "{ version: 1, initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
 /** `read` is a method of the client, and `then` would make `await` treat the client as a promise. */
 const RESERVED = ["read", "then"];
 const NODE = withMethods("a node, such as the result of `await openRaftNode(…)` or of `host.group(name)`", "read");
@@ -36,13 +34,11 @@ const NODE = withMethods("a node, such as the result of `await openRaftNode(…)
  * Defines a replicated state machine with typed commands. Encoding and snapshots are automatic. Commands are synchronous, and modify
  * the state directly. See docs/guides/state-machines.md.
  *
- * With `version`, each command runs once, on the leader, and its changes are replicated. Without it, every member runs every
- * command, so commands must be deterministic and must never change.
+ * Each command runs on the leader, and its changes are replicated.
  *
  * ```ts
  * const counter = defineMachine({
  *   version: 1,
- *   strict: true,
  *   initial: { count: 0 },
  *   commands: { add: (state, by: number) => (state.count += by) },
  * });
@@ -54,23 +50,19 @@ export function defineMachine<
   State extends object,
   Commands extends MachineCommands<State>,
   Events = Record<never, never>,
-  Version extends number | undefined = number | undefined,
   Queries = Record<never, never>,
->(options: MachineOptions<State, Commands, Events, Version, Queries>): MachineDefinition<State, Commands, Events, Queries> {
+>(options: MachineOptions<State, Commands, Events, Queries>): MachineDefinition<State, Commands, Events, Queries> {
   if (options === undefined) throw invalid(`defineMachine was given no options: it needs at least ${NEEDED}`);
   options = readMachineOptions("defineMachine", options);
   const codec = checkCodec(options.codec ?? defaultCodec);
   const functions = checkCommands(options.commands);
   const initial = encodeInitial(codec, "initial", options.initial);
-  const { timeLimitMs: ms, allowTermination } = options;
-  const givenLimit = { ms, ...(allowTermination !== undefined && { allowTermination }), hasCustomCodec: codec !== defaultCodec };
-  const versioned = checkVersioning(options, givenLimit);
-  const { timeLimit, strictness } = versioned ?? { timeLimit: givenLimit, strictness: { warn: hiddenKeyWarning() } };
-  const isHeld = versioned !== null && versioned.initialVersion < versioned.version;
+  const versioning = checkVersioning(options);
+  const { timeLimit } = versioning;
+  const isHeld = versioning.initialVersion < versioning.version;
   const firstState = isHeld ? encodeInitial(codec, "heldInitial", options.heldInitial) : initial;
-  const definition = versioned === null ? null : new VersionedDefinition(versioned, firstState, functions, codec);
-  // Bound, so that a command can call another through `this`.
-  const commands = definition?.commands ?? new Map(functions.map(([name, command]) => [name, command.bind(options.commands)]));
+  const definition = new VersionedDefinition(versioning, firstState, functions, codec);
+  const { commands } = definition;
   const queries = checkQueries(options.queries, commands);
   const table = new QueryTable({ commands, queries }, codec, timeLimit);
 
@@ -110,12 +102,10 @@ export function defineMachine<
     return { ...Object.fromEntries(methods), read };
   };
   const handle: Definition["handle"] = (node, handlers, handleOptions) => {
-    if (definition === null) throw invalid("handle needs a versioned machine: add version to defineMachine");
     checkNode(node, "handle", "call it in host.onReplica");
     return new EventDelivery(node, codec, handlers, handleOptions);
   };
   const admin = (...[node, adminOptions]: Parameters<Definition["admin"]>): object => {
-    if (definition === null) throw invalid("admin needs a versioned machine: add version to defineMachine");
     checkNode(node, "admin", "pass host.group(name) on one of the group's hosts");
     return createAdmin(node, codec, optionsOf("admin", adminOptions));
   };
@@ -123,11 +113,7 @@ export function defineMachine<
     checkNode(node, "watch", "use watchQuery");
     return watch(node, query, watchOptions, { timeLimit: limitOf(query, timeLimit) });
   };
-  const create = (): Machine<State> => {
-    const machine =
-      definition === null ? new Machine<State>(initial, commands, codec, strictness) : new VersionedMachine<State>(definition);
-    return Object.assign(machine, { [NAMED_CALLS]: table });
-  };
+  const create = () => Object.assign(new VersionedMachine<State>(definition), { [NAMED_CALLS]: table });
   const named = callsByName({ commands, queries }, table, codec, encode);
   return Object.assign(create, { client, prepare, operation, watch: watchState, handle, admin, ...named }) as Definition;
 }
@@ -144,12 +130,9 @@ function encodeInitial(codec: MachineCodec, option: string, state: unknown): Uin
 }
 
 /** Most queries are anonymous, so an error names those by the start of their source. */
-function limitOf(
-  query: (state: never) => unknown,
-  { ms, allowTermination = true, hasCustomCodec = false }: TimeLimit,
-): TimeLimit & { name(): string } {
+function limitOf(query: (state: never) => unknown, { ms }: TimeLimit): TimeLimit & { name(): string } {
   const name = (): string => query.name || String(query).replaceAll(/\s+/g, " ").slice(0, 80);
-  return { ms, allowTermination, hasCustomCodec, name };
+  return { ms, name };
 }
 
 function checkCodec(codec: MachineCodec): MachineCodec {

@@ -2,10 +2,10 @@
 // oxlint-disable typescript/no-explicit-any -- Each use gives its reason to the other linter.
 import type { AbortSignalLike, ProposeOptions, RaftNode, ReadOptions, Session } from "../../runtime/api/node.js";
 import type { GroupRoute, RouteOptions } from "../../runtime/facade/route.js";
-import type { DefinedMachine } from "../classic/machine.js";
 import type { MachineCodec } from "../values/codec.js";
 import type {
   CommandArguments,
+  DefinedMachine,
   EarlyContext,
   EventHandlers,
   EventHandling,
@@ -21,27 +21,17 @@ import type {
 export type CommandResult<Command> = Command extends (...args: never[]) => infer Result ? Result : never;
 
 /** Options of `defineMachine`. */
-export interface MachineOptions<
-  State,
-  Commands,
-  Events = Record<never, never>,
-  Version = number | undefined,
-  Queries = Record<never, never>,
-> extends VersioningOptions<State, Events> {
+export interface MachineOptions<State, Commands, Events = Record<never, never>, Queries = Record<never, never>>
+  extends VersioningOptions<State, Events> {
+  /** The version of the state's shape, a whole number from 1. Raise it when you add a migration. */
+  readonly version: number;
   /**
-   * The version of the state's shape, a whole number from 1. Raise it when you add a migration. Without it, every member runs every
-   * command.
-   */
-  readonly version?: Version;
-  /**
-   * The state of a new cluster: a plain object, an array, a Map or a Set. With `version`, it is logged once, so editing it does not
-   * affect an existing cluster. Without `version`, it must be the same on every member and must never change.
+   * The state of a new cluster: a plain object, an array, a Map or a Set. It is logged once, so editing it does not affect an existing
+   * cluster.
    */
   readonly initial: State;
-  /** Synchronous functions. A command that throws changes nothing. Without `version`, they must also be deterministic. */
-  readonly commands: Commands &
-    ([Version] extends [number] ? VersionedCommands<Commands, Events> : ThisType<Commands>) &
-    ThisType<EarlyContext<State, Events>>;
+  /** Synchronous functions. A command that throws changes nothing. */
+  readonly commands: Commands & VersionedCommands<Commands, Events> & ThisType<EarlyContext<State, Events>>;
   /**
    * Synchronous functions that read the state, which `at` and `watchQuery` call by name. Unlike a function passed to `read`, they
    * can run on another host, so their arguments and results pass through the codec, and they do not see the caller's async
@@ -63,16 +53,10 @@ export interface MachineOptions<
    */
   readonly codec?: MachineCodec;
   /**
-   * A query, or a versioned machine's command, timer or migration, fails without changing anything if it uses the state after this
-   * time. The default is half of `electionTimeoutMs`, or no limit while the cluster has one member. `Infinity` turns the limit off.
+   * A command, timer or query fails without changing anything if it uses the state after this time, and a migration if it returns
+   * later. The default is half of `electionTimeoutMs`, or no limit while the cluster has one member. `Infinity` turns the limit off.
    */
   readonly timeLimitMs?: number | undefined;
-  /**
-   * Whether a function that ignores its time limit is terminated shortly before an election would start. Termination can damage
-   * libraries in the process. With false, such a function blocks the process until it returns. The default is true, but with
-   * `strict`, it is true only for migrations.
-   */
-  readonly allowTermination?: boolean | undefined;
 }
 
 /** Options that apply to every call of a client. */
@@ -186,7 +170,7 @@ export interface MachineDefinition<State, Commands, Events = Record<never, never
       : [options: WatchQueryOptions & { readonly args: Readonly<CommandArguments<Queries[Name]>> }]
   ): AsyncGenerator<CommandResult<Queries[Name]>, void>;
   /**
-   * Handles the events that a versioned machine's commands emit, at least once each. Call it on every member: the handlers run on
+   * Handles the events that commands emit, at least once each. Call it on every member: the handlers run on
    * whichever member leads. An event whose handler throws is retried with exponential backoff.
    *
    * ```ts
@@ -199,7 +183,7 @@ export interface MachineDefinition<State, Commands, Events = Record<never, never
     options?: HandleOptions,
   ): EventHandling;
   /**
-   * Returns methods that inspect and repair a running versioned machine.
+   * Returns methods that inspect and repair a running machine.
    *
    * ```ts
    * await bank.admin(node).repair((accounts) => accounts.delete("typo"));

@@ -110,16 +110,12 @@ async function* watchRoute(
   { signal }: WatchQueryOptions,
 ): AsyncGenerator<Uint8Array, void> {
   let previous: Previous | undefined;
-  const next = (): ReturnType<RoutedQuery> =>
-    query(message, signal === undefined ? {} : { signal }, { isOfWatch: true, previous });
-  // A held query has no deadline, so its timeout is an overrun. A pause of the process can cause one for an innocent query.
-  const retryOverrun = (error: unknown): ReturnType<RoutedQuery> => {
-    if (previous !== undefined && hasCode(error, "timeout") && (error as RaftError).retry === "now") return next();
-    throw error;
-  };
   try {
     for (;;) {
-      const { record, index, result } = await next().catch(retryOverrun);
+      const { record, index, result } = await query(message, signal === undefined ? {} : { signal }, {
+        isOfWatch: true,
+        previous,
+      });
       if (signal?.aborted === true) return;
       previous = { record, seen: { index, digest: calls.digestOf(result) } };
       yield result;

@@ -3,11 +3,12 @@ import { createHash } from "node:crypto";
 import { shown } from "../../runtime/api/given-options.js";
 import { MAX_QUERY_BYTES, type NamedCalls } from "../../runtime/api/named-calls.js";
 import type { Stopwatch, TimeLimit } from "../../runtime/api/time-limit.js";
-import type { Handler, Machine } from "../classic/machine.js";
 import type { MachineCodec } from "../values/codec.js";
 import { describeThrown, Rejection } from "../values/errors.js";
 import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
+import type { Handler } from "../versioned/definition.js";
+import type { VersionedMachine } from "../versioned/machine.js";
 import { barrierOf } from "./watch.js";
 
 export interface Functions {
@@ -41,7 +42,7 @@ export class QueryTable implements NamedCalls {
   query(machine: object, message: Uint8Array, stopwatch?: Stopwatch): Uint8Array {
     const { name = "", args = message } = splitCommand(message) ?? {};
     try {
-      const result = this.#run(machine as Machine<object>, name, args, stopwatch);
+      const result = this.#run(machine as VersionedMachine<object>, name, args, stopwatch);
       if (result.length <= MAX_QUERY_BYTES) return result;
       return encodeFailure(
         `the result of the query ${name} has ${result.length} bytes, but the limit is ${MAX_QUERY_BYTES}: return one page at a time`,
@@ -51,7 +52,7 @@ export class QueryTable implements NamedCalls {
     }
   }
 
-  #run(machine: Machine<object>, name: string, encodedArgs: Uint8Array, stopwatch: Stopwatch | undefined): Uint8Array {
+  #run(machine: VersionedMachine<object>, name: string, encodedArgs: Uint8Array, stopwatch: Stopwatch | undefined): Uint8Array {
     const query = this.#functions.queries.get(name);
     if (query === undefined) throw new TypeError("there is no such query");
     const args = decode(this.#codec, encodedArgs) as unknown[];

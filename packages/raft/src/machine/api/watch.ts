@@ -7,11 +7,11 @@ import { interruptible } from "../../runtime/api/interruptible.js";
 import type { RaftNode, ReadOptions } from "../../runtime/api/node.js";
 import { DAY_MS, optionsOf, type Standing, standingOf, WHILE_STANDING } from "../../runtime/api/node-call-options.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
-import type { DefinedMachine, Machine } from "../classic/machine.js";
 import { copyDateOrBytes } from "../values/leaves.js";
 import { entriesOf, isObject, kindOf } from "../values/values.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
 import { VersionedMachine } from "../versioned/machine.js";
+import type { DefinedMachine } from "../versioned/types.js";
 import type { WatchQueryOptions } from "./definition.js";
 import { type Background, backgroundOf, type Timing } from "./timing.js";
 
@@ -24,7 +24,7 @@ export type MachineQuery<Result> = (machine: object, stopwatch?: Stopwatch) => R
 
 export function ofState<Result>(query: (state: never) => Result): MachineQuery<Result> {
   if (typeof query !== "function") throw invalid(`the query is ${shown(query)}: pass a function, such as (state) => state.count`);
-  return (machine, stopwatch) => (machine as Machine<never>).read(query, stopwatch);
+  return (machine, stopwatch) => (machine as VersionedMachine<never>).read(query, stopwatch);
 }
 
 /** A member's `initial` may differ from the one that the leader is about to log, and any entry is appended after that. */
@@ -141,18 +141,13 @@ function inOrder(value: unknown): unknown {
   ];
 }
 
-/** Neither a long restore nor a pause of the process, which can interrupt an innocent query once, must end a watch. */
+/** A long restore, during which reads time out, must not end a watch. */
 async function readAgain<Result>(node: WatchedNode, query: MachineQuery<Result>, options: ReadOptions): Promise<Result> {
-  let runs = 0;
-  const counted: MachineQuery<Result> = (machine, stopwatch) => {
-    runs += 1;
-    return query(machine, stopwatch);
-  };
   for (;;) {
     try {
-      return await readMachine(node, counted, { ...options, consistency: "stale" });
+      return await readMachine(node, query, { ...options, consistency: "stale" });
     } catch (error) {
-      if (!hasCode(error, "timeout") || (error as RaftError).retry !== "now" || runs > 1) throw error;
+      if (!hasCode(error, "timeout") || (error as RaftError).retry !== "now") throw error;
     }
   }
 }

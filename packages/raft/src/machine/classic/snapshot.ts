@@ -1,61 +1,71 @@
 /**
- * The snapshot of an unversioned state: the encoded state, cut into chunks at arbitrary points. Every release must be able to restore
- * it, so the format cannot change.
+ * Reads the snapshot of a classic machine, which is its encoded state, cut into chunks at arbitrary points.
+ *
+ * With the default codec, it is decoded a few members at a time. Its bytes are outside the JavaScript heap, but its whole text would
+ * be inside, and can take as much space as the state itself.
  */
-import { type Capture, TOO_LARGE } from "../values/capture.js";
-import { defaultCodec, type MachineCodec, toJson } from "../values/codec.js";
-import { writableLeaf } from "../values/read-only.js";
+import { defaultCodec, fromContents, type MachineCodec } from "../values/codec.js";
 import { decode } from "../values/round-trip.js";
-import type { StateTree } from "../values/state-tree.js";
-import { copyTree, kindOf } from "../values/values.js";
-import { decodeLargeJson } from "./large-json.js";
 
-const CHUNK_BYTES = 1024 * 1024;
-const encoder = new TextEncoder();
+const RUN_BYTES = 256 * 1024;
+const LARGE_CONTAINER = /^\{"\$":"(Map|Set|object|dictionary)","v":(?=\[)/;
+const MAX_PREFIX_BYTES = 32;
+const [QUOTE, BACKSLASH, COMMA, OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('"\\,[]{}');
+const [OPEN, CLOSE] = [Buffer.from("["), Buffer.from("]")];
 
-export function classicSnapshot(tree: StateTree, codec: MachineCodec): Iterable<Uint8Array> {
-  if (codec === defaultCodec) return jsonChunks(tree.capture());
-  // A custom codec can only encode the whole state at once.
-  return cut(codec.encode(tree.isReadOnly ? copyTree(tree.root, "state", 0, writableLeaf) : tree.root));
-}
-
-export function decodeClassicSnapshot(chunks: readonly Uint8Array[], codec: MachineCodec): unknown {
+export function decodeClassicSnapshot(chunks: readonly Uint8Array[], codec: MachineCodec): object {
   const bytes = Buffer.concat(chunks);
-  return codec === defaultCodec ? decodeLargeJson(bytes) : decode(codec, bytes);
+  return (codec === defaultCodec ? decodeLargeJson(bytes) : decode(codec, bytes)) as object;
 }
 
-/** Cuts bytes into chunks of the size that a snapshot should have. */
-export function cut(bytes: Uint8Array, size = CHUNK_BYTES): Uint8Array[] {
-  const chunks: Uint8Array[] = [];
-  for (let at = 0; at < bytes.length; at += size) chunks.push(new Uint8Array(bytes.subarray(at, at + size)));
-  return chunks;
-}
+export function decodeLargeJson(bytes: Buffer, runBytes = RUN_BYTES): unknown {
+  let at = 0;
+  const skip = (expected: number | undefined): void => {
+    if (bytes[at++] !== expected) throw new SyntaxError(`the machine's snapshot is not valid JSON at byte ${at - 1}`);
+  };
 
-function* jsonChunks(capture: Capture): Generator<Uint8Array, void> {
-  const copy = capture.copy(capture.root);
-  const texts = copy === TOO_LARGE ? jsonOf(capture, capture.root, 0) : [JSON.stringify(toJson(copy))];
-  for (const text of texts) yield* cut(encoder.encode(text));
-  capture.release();
-}
-
-/** Writes a large container in the default codec's format, one slice at a time. Objects use the form with pairs, like maps. */
-function* jsonOf(capture: Capture, container: object, depth: number): Generator<string, void> {
-  const kind = kindOf(container);
-  const objectTag = Reflect.getPrototypeOf(container) === null ? "dictionary" : "object";
-  const tag = kind === "map" ? "Map" : kind === "set" ? "Set" : objectTag;
-  yield kind === "array" ? "[" : `{"$":"${tag}","v":[`;
-  let comma = "";
-  for (const slice of capture.slices(container, depth)) {
-    if ("members" in slice) {
-      const { members } = slice;
-      const items = kind === "array" || kind === "set" ? members.map((member) => member[kind === "set" ? 0 : 1]) : members;
-      yield comma + JSON.stringify(toJson(items)).slice(1, -1);
-    } else {
-      yield kind === "array" ? comma : `${comma}[${JSON.stringify(toJson(slice.key))},`;
-      yield* jsonOf(capture, slice.large, depth + 1);
-      if (kind !== "array") yield "]";
+  function value(): unknown {
+    if (bytes[at] === OPEN_ARRAY) return [...items()];
+    const start = at;
+    const [prefix, type] = LARGE_CONTAINER.exec(bytes.toString("latin1", at, at + MAX_PREFIX_BYTES)) ?? [];
+    if (prefix === undefined || type === undefined) {
+      at = endOfValue(bytes, at, bytes.length);
+      return defaultCodec.decode(bytes.subarray(start, at));
     }
-    comma = ",";
+    at += prefix.length;
+    const container = fromContents(type, items());
+    skip(CLOSE_OBJECT);
+    return container;
   }
-  yield kind === "array" ? "]" : "]}";
+
+  function* items(): Generator<unknown, void> {
+    do {
+      const start = ++at;
+      const limit = Math.min(start + runBytes, bytes.length);
+      for (let end = endOfValue(bytes, start, limit); end < limit; end = endOfValue(bytes, end + 1, limit)) {
+        at = end;
+        if (bytes[end] !== COMMA) break;
+      }
+      if (at > start) yield* defaultCodec.decode(Buffer.concat([OPEN, bytes.subarray(start, at), CLOSE])) as unknown[];
+      else if (bytes[at] !== CLOSE_ARRAY || bytes[at - 1] === COMMA) yield value();
+    } while (bytes[at] === COMMA);
+    skip(CLOSE_ARRAY);
+  }
+
+  if (bytes.length <= runBytes) return defaultCodec.decode(bytes);
+  const root = value();
+  skip(undefined);
+  return root;
+}
+
+/** The position of the comma or bracket after the value at `start`, or `limit` if there is none before it. */
+function endOfValue(bytes: Buffer, start: number, limit: number): number {
+  for (let at = start, depth = 0; at < limit; at += 1) {
+    const byte = bytes[at];
+    if (byte === QUOTE) for (at += 1; at < limit && bytes[at] !== QUOTE; ) at += bytes[at] === BACKSLASH ? 2 : 1;
+    else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) depth += 1;
+    else if (byte === CLOSE_ARRAY || byte === CLOSE_OBJECT) depth -= 1;
+    if (depth < 0 || (depth === 0 && byte === COMMA)) return at;
+  }
+  return limit;
 }

@@ -2,12 +2,11 @@
  * Calls a user's function so that the state behaves like plain data, or the call fails.
  *
  * Proxies make the cost independent of the size of the state, but they cannot do everything. The outcome of a call is discarded,
- * and the function is called again, in three cases:
+ * and the function is called again, in two cases:
  *
  * - A proxy could not imitate its container: `structuredClone` refuses it, and `util.isDeepStrictEqual` finds no contents in the
  *   proxy of a Map. The next call gets a real copy of that container.
  * - A long query threw a TypeError, probably by writing to a frozen record. The next call gets only drafts.
- * - The machine is not strict, and the function may have taken an inherited `constructor` for data (hidden-keys.ts).
  */
 import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import { Rejection } from "../values/errors.js";
@@ -20,7 +19,6 @@ import { type Adjustments, type DraftOptions, DraftScope, noAdjustments } from "
 const EXACT_COPIES = 3;
 /** How V8 and JavaScriptCore refuse to clone a proxy, or to call a method of Map or Set on it. */
 const REFUSED_PROXY = /(could|can) not be cloned|incompatible receiver|called on non-(Map|Set) object/;
-const MISUSED_VALUE = /is not (a function|iterable)/;
 
 export const AFTER_ITS_CALL = "after the call that received it had ended: keep an ID or a plainCopy instead";
 
@@ -29,7 +27,7 @@ export type Outcome<Result> = { readonly drafts: DraftScope } & (
   | { readonly ok: false; readonly error: unknown }
 );
 
-/** Throws only if the function has exceeded its time limit. */
+/** If the stopwatch has an overrun afterwards, the outcome is void. */
 export function callWithDrafts<Result>(root: object, options: DraftOptions, call: (state: object) => Result): Outcome<Result> {
   const adjustments = noAdjustments();
   for (;;) {
@@ -38,13 +36,7 @@ export function callWithDrafts<Result>(root: object, options: DraftOptions, call
     const isPolluted = drafts.restoreBuiltIns();
     // An async function goes on after it has returned, and fails anyway.
     const isAsync = outcome.ok && isPromise(outcome.result);
-    try {
-      options.stopwatch?.throwIfOverrun();
-    } catch (error) {
-      drafts.close(AFTER_ITS_CALL);
-      throw error;
-    }
-    if (isAsync) return outcome;
+    if (isAsync || options.stopwatch?.overrun != null) return outcome;
     if (isPolluted) outcome = { drafts, ok: false, error: new InvalidValue(MODIFIED_BUILT_IN) };
     if (!needsAnotherCall(outcome, isPolluted, adjustments)) return outcome;
     drafts.close(AFTER_ITS_CALL);
@@ -58,7 +50,7 @@ function needsAnotherCall(outcome: Outcome<unknown>, isPolluted: boolean, adjust
     adjustments.mayShareFrozen = false;
     return true;
   }
-  return adjustments.hiddenKeys?.needsAnotherCall(isPolluted || (error !== null && hasMessage(error, MISUSED_VALUE))) === true;
+  return false;
 }
 
 /** Arranges for a real copy of the container whose proxy has failed the call. Returns false if there is none. */

@@ -57,7 +57,7 @@ export interface Scope {
   draftOf(view: unknown): Draft | undefined;
   /** Called before every access to a draft. Throws once the call has ended, or has exceeded its time limit. */
   count(draft: { readonly path: string }, accesses?: number): void;
-  /** Called for each step of a scan that counts as one access. A strict machine has no termination that would stop the scan. */
+  /** Called for each step of a scan that counts as one access. Throws once the call has exceeded its time limit. */
   checkScan(): void;
   /** Called when the function changes a draft. */
   wrote(): void;
@@ -74,8 +74,6 @@ export class Draft {
   readonly key: unknown;
   /** What the command sees instead of `base`: a proxy or a real copy. */
   readonly view: object;
-  /** Whether the function has listed the keys. */
-  wasListed = false;
   /** Null while the container equals `base`. */
   overlay: Overlay | null;
   /** The views of the original members. Scans only list them in order, because indexing them would take longer. */

@@ -10,23 +10,15 @@ import { kindOf } from "../values/values.js";
 import { saveBuiltIns } from "./built-ins.js";
 import type { Draft, DraftChange, Purpose } from "./draft.js";
 import { frozenOrCopy } from "./frozen.js";
-import { HiddenKeys } from "./hidden-keys.js";
 import type { Overlays } from "./overlay.js";
 import { createDraft, draftOfView, proxyOf, type ViewScope } from "./views.js";
 import { writeBack } from "./write-back.js";
 
-/** A machine that is not strict may hide inherited keys, and reports that through `warn`. */
-export type Strictness = "strict" | { readonly warn: (key: string, site: string) => void };
-
 export interface DraftOptions {
   readonly codec: MachineCodec;
   readonly purpose: Purpose;
-  /** Absent for a replayed command, which it must not affect. */
-  readonly strictness?: Strictness;
   readonly overlays?: Overlays;
   readonly mayMove?: boolean;
-  /** Decodes the arguments of a command. */
-  readonly args?: () => unknown;
   readonly stopwatch?: Stopwatch | undefined;
   /** After this many accesses, a query that has changed nothing gets frozen records instead of proxies. */
   readonly proxiedReads?: number;
@@ -36,13 +28,11 @@ export interface DraftOptions {
 export interface Adjustments {
   /** The containers of the state that the function gets as real copies, with everything in them. */
   copied: Set<object> | null;
-  /** Null until a call needs it. */
-  hiddenKeys: HiddenKeys | null;
   mayShareFrozen: boolean;
 }
 
 export function noAdjustments(): Adjustments {
-  return { copied: null, hiddenKeys: null, mayShareFrozen: true };
+  return { copied: null, mayShareFrozen: true };
 }
 
 export class DraftScope implements ViewScope {
@@ -58,8 +48,6 @@ export class DraftScope implements ViewScope {
   latest: object | null = null;
   /** Whether the function has received frozen records. */
   hasSharedFrozen = false;
-  readonly #strictness: Strictness | undefined;
-  readonly #args: DraftOptions["args"];
   readonly #stopwatch: Stopwatch | undefined;
   readonly #adjustments: Adjustments;
   #restoreBuiltIns: (() => boolean) | null = null;
@@ -79,8 +67,6 @@ export class DraftScope implements ViewScope {
     this.overlays = options.overlays?.size === 0 ? undefined : options.overlays;
     this.mayMove = options.mayMove ?? options.purpose === "query";
     this.placed = options.purpose === "command" ? [] : null;
-    this.#strictness = options.strictness;
-    this.#args = options.args;
     this.#stopwatch = options.stopwatch;
     this.#proxiedReads = adjustments.mayShareFrozen
       ? (options.proxiedReads ?? Number.POSITIVE_INFINITY)
@@ -94,12 +80,6 @@ export class DraftScope implements ViewScope {
   get state(): object {
     this.#state ??= this.view(this.root, null, undefined);
     return this.#state;
-  }
-
-  get hiddenKeys(): HiddenKeys | null {
-    if (typeof this.#strictness !== "object") return null;
-    this.#adjustments.hiddenKeys ??= new HiddenKeys(this.#args?.(), this.#strictness.warn);
-    return this.#adjustments.hiddenKeys;
   }
 
   view(base: object, parent: Draft | null, key: unknown): object {
@@ -171,7 +151,7 @@ export class DraftScope implements ViewScope {
   }
 
   checkScan(): void {
-    if (this.#strictness === "strict") this.#stopwatch?.check();
+    this.#stopwatch?.check();
   }
 
   /** Ends the use of the drafts. `reason` completes the error message "state.x was used". */

@@ -7,12 +7,9 @@ import { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS } from "./array-methods.js";
 import { cursor, MapCursor } from "./cursor.js";
 import { Draft, type Scope } from "./draft.js";
-import { type HiddenKeys, isAmbiguousKey, type Trap } from "./hidden-keys.js";
 import { inherited, readOnly } from "./inherited.js";
 
 export interface ViewScope extends Scope {
-  /** Null in a strict machine, and for a replayed command. */
-  readonly hiddenKeys: HiddenKeys | null;
   /** Called before the function gets anything that leads to the built-in classes. */
   exposeBuiltIns(): void;
   /** Aborts the call, so that it is repeated with a real copy of the draft. */
@@ -113,13 +110,8 @@ class Handler implements ProxyHandler<object> {
   protected inherited(prototype: object | null, key: PropertyKey): unknown {
     const { scope } = this;
     if (scope.purpose === "replayed" || prototype === null || !(key in Object.prototype)) return inherited(prototype, key);
-    if (this.hides(key, "get")) return undefined;
     scope.exposeBuiltIns();
     return key === "__proto__" ? prototype : Reflect.get(prototype, key);
-  }
-
-  protected hides(key: PropertyKey, trap: "get" | "has"): boolean {
-    return isAmbiguousKey(key) && this.scope.hiddenKeys?.hides(this.draft, key, Reflect.get(this, trap) as Trap) === true;
   }
 
   refuse(operation: string): never {
@@ -142,12 +134,11 @@ class ObjectHandler extends Handler {
   }
 
   has(base: object, key: PropertyKey): boolean {
-    return this.draft.has(key) || (!this.hides(key, "has") && key in (Object.getPrototypeOf(base) ?? Object.create(null)));
+    return this.draft.has(key) || key in (Object.getPrototypeOf(base) ?? Object.create(null));
   }
 
   override set(_base: object, key: PropertyKey, value: unknown): boolean {
     if (typeof key === "symbol") this.refuse("symbols as keys");
-    if (isAmbiguousKey(key)) this.scope.hiddenKeys?.stored(this.draft);
     this.draft.set(key, value);
     return true;
   }
@@ -158,7 +149,6 @@ class ObjectHandler extends Handler {
   }
 
   ownKeys(): string[] {
-    this.draft.wasListed = true;
     const unchanged = this.draft.unchangedKeys();
     if (unchanged !== null) return unchanged;
     // A real object lists integer keys first, in ascending order.

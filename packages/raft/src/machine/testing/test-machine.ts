@@ -6,7 +6,7 @@ import { checkOptionNames, invalid, shown } from "../../runtime/api/given-option
 import type { ReadOptions } from "../../runtime/api/node.js";
 import { BOOLEAN, readOptions } from "../../runtime/api/option-rules.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
-import { isTerminable, type Stopwatch } from "../../runtime/api/time-limit.js";
+import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import type { MachineClient, MachineDefinition } from "../api/definition.js";
 import { checkHandlers } from "../api/event-delivery.js";
 import { NODE } from "../api/named-queries.js";
@@ -24,7 +24,7 @@ const MAX_BATCHES_AT_ONCE = 100_000;
 const NAME = "test";
 
 /**
- * Runs a versioned definition in memory, without files, sockets or real timers. Commands, timers and migrations go through the same
+ * Runs a definition in memory, without files, sockets or real timers. Commands, timers and migrations go through the same
  * code as on a cluster's leader.
  *
  * ```ts
@@ -95,10 +95,9 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     const node = {
       propose: async (command: Uint8Array) => ({ result: this.#execute(command), index: this.#index, term: 1 }),
       read: async (query: (machine: unknown, stopwatch: Stopwatch) => unknown, options: ReadOptions = {}) => {
-        const { consistency, signal, timeLimit } = options;
+        const { consistency, signal } = options;
         if (typeof consistency === "object" && consistency.atLeast > this.#index) await this.#nextCommit(signal);
-        const run = (): unknown => atTime(this.#now, () => query(machine, TEST_STOPWATCH));
-        return isTerminable(timeLimit) ? detached(run) : run();
+        return atTime(this.#now, () => query(machine, TEST_STOPWATCH));
       },
       status: () => ({ id: NAME, role: "leader", currentTerm: 1, lastApplied: this.#index }),
     } as unknown as WatchedNode<State>;
@@ -219,7 +218,6 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
 function instanceOf(definition: () => object): VersionedMachine<object> {
   if (typeof definition !== "function") throw invalid(`the definition is ${shown(definition)}: pass the result of defineMachine`);
   const machine = definition() as VersionedMachine<object>;
-  if (executorOf(machine) == null) throw invalid("a test machine needs a versioned definition: add version to defineMachine");
-  if (machine.code.allowed === 0) throw invalid("a test machine cannot run an unconverted state: remove holdAtVersion: 0");
+  if (executorOf(machine) === undefined) throw invalid("a test machine needs the result of defineMachine");
   return machine;
 }

@@ -4,6 +4,9 @@ import { matchAcrossCopies } from "../../core/error-identity.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { InvalidValue } from "./values.js";
 
+export const NOT_A_COMMAND = "the proposed bytes are not a command of this machine: use its client or prepare";
+export const RETURNED_PROMISE = "it returned a promise, but commands must be synchronous";
+
 /**
  * Throw it in a command to reject that command. Its changes are discarded, and the caller receives a Rejection with the same
  * message and details.

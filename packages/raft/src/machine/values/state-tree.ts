@@ -48,7 +48,6 @@ export class StateTree {
     this.#mustKeepArrays = true;
   }
 
-  /** This runs under the time limit, so it must be safe to terminate at any statement. */
   #freezeShort(): void {
     if (this.#thawed.size === 0) return;
     for (const container of this.#thawed)

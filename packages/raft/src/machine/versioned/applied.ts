@@ -12,7 +12,7 @@ export interface Applied {
   readonly events: Backlog;
   /** How many entries this instance has discarded because they had the wrong base. */
   readonly discarded: number;
-  /** True until the state has been logged, or an unversioned command has run. */
+  /** True until the state has been logged, or a classic command has been replayed. */
   readonly isPristine: boolean;
   /** True if some parts of a migrated state have been applied, but not the last. */
   readonly isPartlyMigrated: boolean;

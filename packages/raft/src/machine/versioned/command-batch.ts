@@ -4,15 +4,14 @@
  */
 import type { CodeVersion, LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
-import { describeOverrun, NO_LIMIT, type Overrun, type Stopwatch, type TimeLimit } from "../../runtime/api/time-limit.js";
+import { describeOverrun, NO_LIMIT, type Overrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
-import { type Handler, NOT_A_COMMAND, RETURNED_PROMISE } from "../classic/machine.js";
 import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
 import type { DraftChange } from "../drafts/draft.js";
 import type { DraftScope } from "../drafts/scope.js";
 import { StoredTree } from "../drafts/stored-tree.js";
 import { LONG_ARRAY } from "../values/arrays.js";
-import { Rejection } from "../values/errors.js";
+import { NOT_A_COMMAND, RETURNED_PROMISE, Rejection } from "../values/errors.js";
 import {
   encodeFailure,
   encodeRefusal,
@@ -25,7 +24,7 @@ import { decode } from "../values/round-trip.js";
 import { InvalidValue, isPromise } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
-import { decodeRepair } from "./definition.js";
+import { decodeRepair, type Handler } from "./definition.js";
 import {
   decodeAcknowledgement,
   type Effects,
@@ -74,14 +73,9 @@ export class CommandBatch {
   readonly #listener: BatchListener;
   readonly #arena: PayloadArena;
   readonly #pipeline: Pipeline;
-  /** The command in progress, for as long as it has changed nothing in this batch. Only then can it be stopped safely. */
-  #running: Uint8Array | null = null;
   #stopwatch = NO_LIMIT;
-  /** The command that was stopped last. An interrupted one gets a second try. */
-  #stopped: { readonly command: Uint8Array; readonly overrun: Overrun; readonly isFinal: boolean } | null = null;
   /** The origin and name of each command that has overrun. */
   readonly #overruns: string[] = [];
-  isBroken = false;
   /** Whether every member can apply moves. Otherwise, an element that moves is logged as a copy. */
   readonly #mayMove: boolean;
 
@@ -95,30 +89,22 @@ export class CommandBatch {
   }
 
   /** Runs a slice of steps under the time limit. */
-  limited(limit: TimeLimit, step: (stopwatch: Stopwatch) => boolean): Overrun | null {
+  limited(step: (stopwatch: Stopwatch) => boolean): Overrun | null {
     const { slices } = this.#context;
-    const { definition } = this.#applied;
-    // A step that is terminated skips the end of its own `within`, so this one restores the scope.
-    if (slices !== undefined) return definition.within(null, () => slices.run(limit, step));
+    if (slices !== undefined) return slices.run(this.#applied.definition.versioning.timeLimit, step);
     while (step(NO_LIMIT));
     return null;
   }
 
-  /** Runs a slice of steps that call `execute` or `fire`. Returns false if one was stopped, and must be repeated. */
-  slice(step: () => boolean): boolean {
+  /** Runs a slice of steps that call `execute` or `fire`. */
+  slice(step: () => boolean): void {
     // A rebuild must not count toward the first command's time limit.
     this.#pipeline.catchUp();
-    const overrun = this.limited(this.#applied.definition.versioning.timeLimit, (stopwatch) => {
+    this.limited((stopwatch) => {
       this.#stopwatch = stopwatch;
       return step();
     });
     this.#stopwatch = NO_LIMIT;
-    if (overrun === null) return true;
-    const command = this.#running;
-    if (command === null) this.isBroken = true;
-    else this.#stopped = { command, overrun, isFinal: overrun.kind !== "interrupted" || command === this.#stopped?.command };
-    this.#running = null;
-    return false;
   }
 
   execute(command: Uint8Array, origin = ""): Uint8Array {
@@ -173,13 +159,8 @@ export class CommandBatch {
     const work = this.#workOf(command);
     if ("message" in work) return work;
     const failed = (reason: string): Failure => ({ message: `${work.title} failed and changed nothing: ${reason}` });
-    const stopped = this.#stopped;
-    if (command === stopped?.command && stopped.isFinal) return { ...failed(describeOverrun(stopped.overrun)), hasOverrun: true };
     this.#pipeline.catchUp();
-    this.#running = command;
-    const outcome = this.#call(work, before, failed);
-    this.#running = null;
-    return outcome;
+    return this.#call(work, before, failed);
   }
 
   #workOf(command: Uint8Array): Work | Failure {
@@ -211,10 +192,8 @@ export class CommandBatch {
     const options = {
       codec: definition.codec,
       purpose: "command",
-      strictness: definition.versioning.strictness,
       overlays,
       mayMove: this.#mayMove,
-      args: work.args,
       stopwatch,
     } as const;
     let scope!: Scope;
@@ -225,6 +204,7 @@ export class CommandBatch {
     const named = (entry: Uint8Array | Failure): Uint8Array | Failure =>
       entry instanceof Uint8Array ? entry : failed(entry.message);
     try {
+      if (stopwatch.overrun !== null) return { ...failed(describeOverrun(stopwatch.overrun)), hasOverrun: true };
       if (outcome.ok) return named(this.#succeeded(work, outcome.result, outcome.drafts, scope.steps));
       const { error } = outcome;
       if (error instanceof BacklogFull) return { ...failed(error.message), code: "overloaded" };
@@ -268,7 +248,6 @@ export class CommandBatch {
         message: `its changes and result take ${entry.length} bytes, more than maxEntryBytes (${maxEntryBytes}): ${describeOversize(origin, effects, changes)}`,
       };
     }
-    this.#running = null;
     return this.#pipeline.add(entry, changes, steps);
   }
 

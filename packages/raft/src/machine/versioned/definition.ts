@@ -1,7 +1,6 @@
 /** A versioned definition, and the `this` of its commands, migrations and repairs. */
 import { shown } from "../../runtime/api/given-options.js";
 import { NO_LIMIT } from "../../runtime/api/time-limit.js";
-import type { Handler } from "../classic/machine.js";
 import type { MachineCodec } from "../values/codec.js";
 import { encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
 import type { Item } from "./backlog.js";
@@ -9,6 +8,8 @@ import type { BacklogName } from "./entries.js";
 import type { Versioning } from "./options.js";
 import { pendingEvent, pendingTimer } from "./pending.js";
 import type { RepairContext } from "./types.js";
+
+export type Handler = (state: unknown, ...args: unknown[]) => unknown;
 
 /** Receives what the running command does through `this`. */
 export interface CommandScope {
@@ -66,7 +67,7 @@ export class VersionedDefinition {
   }
 
   /** Calls `body`, during which `this` in a command refers to `scope`. */
-  within<Result>(scope: CommandScope | null, body: () => Result, stopwatch = NO_LIMIT): Result {
+  within<Result>(scope: CommandScope, body: () => Result, stopwatch = NO_LIMIT): Result {
     const outer = this.#scope;
     const outerStopwatch = this.#stopwatch;
     this.#scope = scope;

@@ -8,14 +8,12 @@ import { invariant } from "../../core/invariants.js";
 import type { Batch, LeaderContext, MachineLeader } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
-import { cut } from "../classic/snapshot.js";
 import type { DraftChange } from "../drafts/draft.js";
 import type { SliceListener } from "../values/capture.js";
 import { splitCommand } from "../values/messages.js";
 import type { StateTree } from "../values/state-tree.js";
 import { InvalidValue } from "../values/values.js";
 import type { Applied } from "./applied.js";
-import type { Item } from "./backlog.js";
 import { CommandBatch } from "./command-batch.js";
 import { encodeAcknowledgement, PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
 import { describeFailure } from "./location.js";
@@ -23,7 +21,7 @@ import { type Migrated, runMigration, stateChunks } from "./migration.js";
 import { HeapShortage, MigrationBudget } from "./migration-budget.js";
 import type { Migration } from "./options.js";
 import { Pipeline } from "./pipeline.js";
-import { stepRecords } from "./snapshot.js";
+import { cut, stepRecords } from "./snapshot.js";
 import { StagedBacklog } from "./staged-backlog.js";
 import { TimerQueue } from "./timer-queue.js";
 import { WarningLimit } from "./warning-limit.js";
@@ -109,7 +107,7 @@ export class Leader implements MachineLeader {
         "overloaded",
         "the leader's batch has reached maxPendingBytes, so the command did not run: try again",
       );
-    const common = { decline, slice: (step: () => boolean) => void batch.slice(step), isBroken: () => batch.isBroken };
+    const common = { decline, slice: (step: () => boolean) => batch.slice(step) };
     if (refusal !== null) {
       const execute = (command: Uint8Array): Uint8Array =>
         batch.refuse(command, "outdated", `on the leader, ${this.#context.name}, ${refusal}`);
@@ -118,10 +116,10 @@ export class Leader implements MachineLeader {
     const execute = (command: Uint8Array, origin?: string): Uint8Array => batch.execute(command, origin);
     if (this.#rewrite !== null || this.#mayChangeVersion())
       return { own: this.#changeVersion(batch), commands: "hold", execute, ...common };
-    const failure = this.#applied.isPristine ? this.#versionFailure : null;
-    // A logged command would make the new state a classic one, and stop every member if it uses timers or events.
-    if (failure !== null) return { own: [], commands: "execute", execute: (command) => batch.fail(command, failure), ...common };
-    if (header.version === 0) return { own: [], commands: "log", execute, ...common };
+    if (header.version === 0) {
+      const failure = this.#versionFailure ?? this.#unconverted();
+      return { own: [], commands: "execute", execute: (command) => batch.fail(command, failure), ...common };
+    }
     // Any other entry makes the members discard the parts of an abandoned migration, and stop reporting it.
     if (this.#applied.isPartlyMigrated)
       return { own: [execute(encodeAcknowledgement([]))], commands: "execute", execute, ...common };
@@ -133,10 +131,11 @@ export class Leader implements MachineLeader {
 
   /** A migration starts only when every member can use its result, so that no running member is left behind. */
   waitingFor(): readonly string[] {
-    const { header, definition, isPristine } = this.#applied;
+    const { header, definition } = this.#applied;
     if (header.version >= definition.versioning.version) return [];
-    // A new cluster has no state to lose, and must work while a member is down.
-    const isReady = (allowed: number | undefined): boolean => (allowed === undefined ? isPristine : allowed > header.version);
+    // No command runs before a new or classic state has been logged, so that must not wait for a member that is down.
+    const isReady = (allowed: number | undefined): boolean =>
+      allowed === undefined ? header.version === 0 : allowed > header.version;
     return this.#context.members().flatMap(({ name, code }) => (isReady(code?.allowed) ? [] : [name]));
   }
 
@@ -208,11 +207,15 @@ export class Leader implements MachineLeader {
     const scope = new StagedBacklog(this.#applied).scope([]);
     const migrate: Migration = (state) => {
       let result: unknown;
-      const overrun = batch.limited(definition.versioning.migrationLimit, (stopwatch) => {
+      const overrun = batch.limited((stopwatch) => {
         result = stopwatch.time(() => definition.within(scope, () => migration.call(definition.repairContext, state), stopwatch));
+        stopwatch.checkTotal();
         return false;
       });
-      if (overrun !== null) throw new InvalidValue(describeOverrun(overrun));
+      if (overrun !== null) {
+        this.#context.migrations?.overran();
+        throw new InvalidValue(describeOverrun(overrun));
+      }
       return result;
     };
     const onCopied = yield* budget.plan(tree, "writable");
@@ -272,10 +275,8 @@ export class Leader implements MachineLeader {
     const entries: Uint8Array[] = [];
     let count = 0;
     let bytes = 0;
-    let timer: Item | null = null;
-    let wasStopped = false;
     const step = (): boolean => {
-      timer ??= this.#timers.takeDue(until);
+      const timer = this.#timers.takeDue(until);
       if (timer === null) return false;
       const outcome = batch.fire(timer);
       if (outcome instanceof Uint8Array) {
@@ -287,14 +288,10 @@ export class Leader implements MachineLeader {
         this.#timerFailure = { id: timer.id, message: `a timer is being retried, because ${outcome.message}` };
         this.#warn(timer.message, this.#timerFailure.message);
       }
-      timer = null;
       count += 1;
-      return count < OWN_ENTRIES && bytes < OWN_BYTES && !wasStopped;
+      return count < OWN_ENTRIES && bytes < OWN_BYTES;
     };
-    while (!batch.slice(step) && !batch.isBroken) {
-      wasStopped = true;
-      yield null;
-    }
+    batch.slice(step);
     // Even without entries, the node must get the chance to pause before it runs the commands.
     yield* [...entries, null];
   }
@@ -303,14 +300,16 @@ export class Leader implements MachineLeader {
 
   warnings(): readonly string[] {
     const { header, timers } = this.#applied;
-    const waitingFor = header.version === 0 ? this.waitingFor() : [];
-    const unconverted = `the state has not been converted yet, so every member still runs every command: waiting for ${waitingFor.join(", ")} to allow version 1`;
     const timer = this.#timerFailure;
     return [
-      ...(waitingFor.length > 0 ? [unconverted] : []),
+      ...(header.version === 0 && this.waitingFor().length > 0 ? [this.#unconverted()] : []),
       ...[this.#versionFailure, this.#migrationWarning].filter((warning) => warning !== null),
       ...(timer !== null && timers.items.has(timer.id) ? [timer.message] : []),
     ];
+  }
+
+  #unconverted(): string {
+    return `no command can run until ${this.waitingFor().join(", ")} is upgraded from a classic machine: stop it, and add version: 1`;
   }
 
   /** A migration runs only once, so its warning stays in the status, where an operator will find it. */

@@ -1,45 +1,73 @@
 /**
  * The replicated state machine of a versioned definition. It applies the changes that a leader has logged, and runs no user code, so
- * it cannot diverge. Until an unversioned state has been converted, it runs commands as its base class does.
+ * it cannot diverge. The exception is the log of a classic machine, whose commands it replays (classic/replay.ts).
  */
 import { decoding } from "../../core/bytes.js";
+import { withChecksums } from "../../runtime/api/checksums.js";
 import { EXECUTOR, type Executor, type LeaderContext, type MachineLeader } from "../../runtime/api/executor.js";
-import type { CommittedEntry } from "../../runtime/api/state-machine.js";
+import { shown } from "../../runtime/api/given-options.js";
+import type { CommittedEntry, Results } from "../../runtime/api/state-machine.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { Refusal } from "../../runtime/offline/refusal.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
-import { Machine } from "../classic/machine.js";
-import { isPartEntry, isVersionedSnapshot } from "../classic/versioned-markers.js";
-import { decodeRefusal, encodeRefusal, isFailure, splitCommand } from "../values/messages.js";
+import { replay } from "../classic/replay.js";
+import { decodeClassicSnapshot } from "../classic/snapshot.js";
+import { NONE } from "../values/change.js";
+import type { MachineCodec } from "../values/codec.js";
+import { NOT_A_COMMAND } from "../values/errors.js";
+import { decodeRefusal, encodeFailure, encodeRefusal, isFailure, splitCommand } from "../values/messages.js";
+import { decode } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
 import { checkShape, InvalidValue, isPromise } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import { Backlog } from "./backlog.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
-import { decodeChanges, decodeEffects, decodePart, type Effects, type Link, type Part, type Step } from "./entries.js";
+import {
+  decodeChanges,
+  decodeEffects,
+  decodePart,
+  type Effects,
+  isPartEntry,
+  type Link,
+  type Part,
+  type Step,
+} from "./entries.js";
 import { Leader } from "./leader.js";
 import { storedTreeOf, writableCopy } from "./migration.js";
 import { runQuery } from "./query.js";
-import { type Header, IncomingState, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
+import { type Header, IncomingState, isVersionedSnapshot, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
+import type { DefinedMachine } from "./types.js";
 
 const STALE_BASE = "the state changed before this command's changes were applied, so they were discarded: try again";
 /** Unhandled events older than this cause a warning. */
 const OVERDUE_EVENT_MS = 60_000;
+/** A step also ends after this many entries or bytes, because a wrapper passes no clock, and a simulated step takes no time. */
+const ENTRIES_PER_STEP = 128;
+const BYTES_PER_STEP = 128 * 1024;
+const CONVERT_FIRST =
+  "first deploy the classic machine's unchanged initial and commands with version: 1, and wait until status().machine.stateVersion is 1";
 
-export class VersionedMachine<State extends object> extends Machine<State> implements Applied, Executor, Rewritable {
+export class VersionedMachine<State extends object> implements DefinedMachine<State>, Applied, Executor, Rewritable {
   readonly definition: VersionedDefinition;
+  readonly codec: MachineCodec;
+  tree: StateTree;
   header: Header = { version: 0, stamp: 0, convertedAt: 0 };
   timers = new Backlog();
   events = new Backlog();
   discarded = 0;
   isPristine = true;
   #incoming: IncomingState | null = null;
-  /** Null before the first chunk of a snapshot. */
-  #restoring: RecordReader | "classic" | null = null;
+  /** Null before the first chunk of a snapshot. The chunks of a classic one are decoded together. */
+  #restoring: RecordReader | Uint8Array[] | null = null;
 
   constructor(definition: VersionedDefinition) {
-    super(definition.initial, definition.commands, definition.codec, definition.versioning.strictness, true);
     this.definition = definition;
+    this.codec = definition.codec;
+    this.tree = new StateTree(decode(definition.codec, definition.initial) as object, true);
+  }
+
+  get state(): State {
+    return this.tree.root as State;
   }
 
   /** Replaying the commands from before a conversion would run today's code on them. */
@@ -53,7 +81,27 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
 
   // ---- Applying ----
 
-  protected override applyEntry(entry: CommittedEntry): Uint8Array | undefined {
+  /** Members need not compare the results, because they all take them from the log. */
+  apply(entries: readonly CommittedEntry[]): Results {
+    const results = entries.map((entry) => this.#applyEntry(entry));
+    return withChecksums(results, NONE);
+  }
+
+  *applyInSteps(entries: readonly CommittedEntry[], isSliceOver?: () => boolean): Generator<undefined, Results, undefined> {
+    const results: (Uint8Array | undefined)[] = [];
+    let bytes = 0;
+    for (const entry of entries) {
+      bytes += entry.data.length;
+      const count = results.push(this.#applyEntry(entry));
+      const endsStep = isSliceOver?.() === true || count % ENTRIES_PER_STEP === 0 || bytes >= BYTES_PER_STEP;
+      if (!endsStep) continue;
+      bytes = 0;
+      yield;
+    }
+    return withChecksums(results, NONE);
+  }
+
+  #applyEntry(entry: CommittedEntry): Uint8Array | undefined {
     const { data, index } = entry;
     const effects = this.header.version === 0 ? null : decodeEffects(data);
     if (effects !== null) return this.#follows(effects) ? this.#applyEffects(effects) : encodeRefusal("notLeader", STALE_BASE);
@@ -62,10 +110,10 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
       if (this.#follows(part)) this.#applyPart(part, index);
       return undefined;
     }
-    // An unversioned member can be elected, and append commands, before it reaches the entry that stops it.
+    // A classic member of an earlier release can be elected, and append commands, before it reaches the entry that stops it.
     if (this.header.version > 0)
       return encodeRefusal("notLeader", "no leader ran this command, so it changed nothing: try again");
-    return this.#applyUnversioned(entry);
+    return this.#applyClassic(data);
   }
 
   /** Changes apply only to the state that they were computed from. */
@@ -104,9 +152,16 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
     this.#incoming = null;
   }
 
-  #applyUnversioned(entry: CommittedEntry): Uint8Array | undefined {
-    const name = splitCommand(entry.data)?.name;
-    if (name === undefined) return (this.isPristine ? failureIn(entry.data) : null) ?? super.applyEntry(entry);
+  /** Stops the member if the commands have evidently changed since they were logged. */
+  #applyClassic(data: Uint8Array): Uint8Array {
+    const { name, args } = splitCommand(data) ?? {};
+    if (name === undefined || args === undefined) return failureIn(data) ?? encodeFailure(NOT_A_COMMAND);
+    const { commands, versioning } = this.definition;
+    const command = commands.get(name);
+    if (command === undefined)
+      throw new Error(`the log has the command ${shown(name)}, but the machine does not: ${CONVERT_FIRST}`);
+    if ([...versioning.migrations.keys()].some((version) => version <= versioning.allowed))
+      throw new Error(`the log has the classic command ${name}, but this code expects a migrated state: ${CONVERT_FIRST}`);
     this.isPristine = false;
     this.#incoming = null;
     let usesContext = false;
@@ -115,38 +170,36 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
       throw new Error("the state is not converted yet");
     };
     const scope: CommandScope = { version: () => 1, add: refuse, remove: refuse, pending: refuse };
-    const result = this.definition.within(scope, () => super.applyEntry(entry));
-    // Other members ran this command with code that had no timers or events, so this member cannot know its outcome.
+    const values = decode(this.codec, args) as unknown[];
+    const result = this.definition.within(scope, () => replay(this.tree, this.codec, name, (state) => command(state, ...values)));
     if (usesContext)
-      throw new Error(
-        `the command ${name} uses timers or events, but the state has not been converted yet: first deploy the unchanged commands with version: 1, and wait until status().machine.stateVersion is 1`,
-      );
+      throw new Error(`the command ${name} uses timers or events, which a classic machine lacked: ${CONVERT_FIRST}`);
     return result;
   }
 
   // ---- Reading ----
 
-  override read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch): Result {
-    return runQuery(this.codec, this.strictness, this.tree, query as (state: object) => Result, stopwatch);
+  read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch): Result {
+    return runQuery(this.codec, this.tree, query as (state: object) => Result, stopwatch);
   }
 
   // ---- Snapshots ----
 
-  override snapshot(): Iterable<Uint8Array> {
-    // Until a conversion has started, unversioned members must be able to restore the snapshot.
-    if (this.header.stamp === 0 && (!this.isPristine || this.code.allowed === 0)) return super.snapshot();
+  snapshot(): Iterable<Uint8Array> {
     const { header, timers, events } = this;
     const state = this.isPristine ? null : this.tree.capture();
     return writeSnapshot(this.codec, { header, state, timers, events, parts: this.#incoming?.parts ?? [] });
   }
 
-  override restore(chunk: Uint8Array, last: boolean): void {
-    this.#restoring ??= isVersionedSnapshot(chunk) ? new RecordReader(this.codec, "snapshot") : "classic";
+  restore(chunk: Uint8Array, last: boolean): void {
+    this.#restoring ??= isVersionedSnapshot(chunk) ? new RecordReader(this.codec, "snapshot") : [];
     const reader = this.#restoring;
     if (last) this.#restoring = null;
-    if (reader === "classic") {
+    if (Array.isArray(reader)) {
+      reader.push(new Uint8Array(chunk));
       this.isPristine = false;
-      return super.restore(chunk, last);
+      if (last) this.tree = new StateTree(decodeClassicSnapshot(reader, this.codec), true);
+      return;
     }
     reader.push(new Uint8Array(chunk), last);
     if (!last) return;
@@ -173,14 +226,13 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
       throw error instanceof InvalidValue ? new Refusal(`the changed state cannot be stored: ${error.message}`) : error;
     }
     // Snapshots omit a pristine state, and the first leader would log its own `initial` instead of the changed one.
-    if (this.isPristine && this.code.allowed > 0)
-      this.header = { version: this.definition.versioning.initialVersion, stamp: 1, convertedAt: 0 };
+    if (this.isPristine) this.header = { version: this.definition.versioning.initialVersion, stamp: 1, convertedAt: 0 };
     this.isPristine = false;
   }
 
   // ---- Executor ----
 
-  override get [EXECUTOR](): Executor {
+  get [EXECUTOR](): Executor {
     return this;
   }
 
@@ -228,7 +280,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
 }
 
 /**
- * The failure with which a leader has replaced a command, because it could not store the initial state. An unversioned log may hold
+ * The failure with which a leader has replaced a command, because it could not store the initial or converted state. A classic log may hold
  * arbitrary bytes, so these are only taken as a failure, which is also what they cause on a member that does not understand them.
  */
 function failureIn(data: Uint8Array): Uint8Array | null {

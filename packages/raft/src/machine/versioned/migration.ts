@@ -4,7 +4,6 @@
  * A migration may touch the whole state, which would block the leader for seconds on drafts, so it runs on a plain copy. If it
  * changes little, its changes are logged like those of a command. Otherwise the copy is logged in parts.
  */
-import { cut } from "../classic/snapshot.js";
 import { MODIFIED_BUILT_IN, saveBuiltIns } from "../drafts/built-ins.js";
 import type { DraftChange } from "../drafts/draft.js";
 import { StoredTree, walk } from "../drafts/stored-tree.js";
@@ -18,7 +17,7 @@ import { checkShape, entriesOf, InvalidValue, isPromise, type Kind, kindOf } fro
 import type { VersionedDefinition } from "./definition.js";
 import { type Difference, differences } from "./difference.js";
 import type { Migration } from "./options.js";
-import { stateRecords } from "./snapshot.js";
+import { cut, stateRecords } from "./snapshot.js";
 
 const RETURN_REMEDY = "either modify the state and return nothing, or leave it unchanged and return a new one";
 

@@ -3,8 +3,6 @@ import { invalid, invalidOption, shown } from "../../runtime/api/given-options.j
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { readOption, wholeFrom } from "../../runtime/api/option-rules.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
-import { hiddenKeyWarning } from "../drafts/hidden-keys.js";
-import type { Strictness } from "../drafts/scope.js";
 import { kindOf } from "../values/values.js";
 import type { VersioningOptions } from "./types.js";
 
@@ -18,38 +16,25 @@ export interface Versioning {
   readonly initialVersion: number;
   readonly migrations: ReadonlyMap<number, Migration>;
   readonly limits: { readonly timers: number; readonly events: number };
-  readonly strictness: Strictness;
   readonly timeLimit: TimeLimit;
-  /** A migration works on plain data, so only termination can stop it. */
-  readonly migrationLimit: TimeLimit;
 }
 
-const NEED_VERSION = ["strict", "migrations", "holdAtVersion", "heldInitial", "events", "limits"] as const;
-
-/** Returns null for a definition without `version`. */
 export function checkVersioning(
-  options: VersioningOptions<never, unknown> & { readonly version?: number | undefined },
-  timeLimit: TimeLimit,
-): Versioning | null {
-  const { version, strict: isStrict = false } = options;
-  if (version === undefined) {
-    const option = NEED_VERSION.find((name) => (options[name] ?? false) !== false);
-    if (option === undefined) return null;
-    throw invalidOption(
-      option,
-      undefined,
-      "has no effect without version: remove it, or set version, which converts the stored state",
+  options: VersioningOptions<never, unknown> & { readonly version: number; readonly timeLimitMs?: number | undefined },
+): Versioning {
+  const { version } = options;
+  // A default would convert the stored state of a classic machine without anyone having decided to.
+  if (version === undefined)
+    throw invalid(
+      "defineMachine needs a version: add version: 1. If a cluster already runs this machine, change nothing else, and stop all its members before you upgrade them",
     );
-  }
   const { timers = 1_000_000, events = 100_000 } = readMachineOptions("limits", options.limits);
-  const allowed = checkInteger("holdAtVersion", options.holdAtVersion ?? version, 0, version);
-  // An unversioned log is replayed from `initial`, so it must not start from a state that a later deploy removes.
-  const holdsVersion = allowed > 0 && allowed < version;
-  if (options.heldInitial !== undefined && !holdsVersion)
+  const allowed = checkInteger("holdAtVersion", options.holdAtVersion ?? version, 1, version);
+  if (options.heldInitial !== undefined && allowed === version)
     throw invalidOption(
       "heldInitial",
       undefined,
-      `has no effect, because holdAtVersion (${options.holdAtVersion}) must be at least 1 and less than version (${version}): set it to the version of heldInitial, or remove heldInitial`,
+      `has no effect, because holdAtVersion (${options.holdAtVersion}) must be less than version (${version}): set it to the version of heldInitial, or remove heldInitial`,
     );
   return {
     version,
@@ -57,9 +42,7 @@ export function checkVersioning(
     initialVersion: options.heldInitial !== undefined ? allowed : version,
     migrations: checkMigrations(options.migrations ?? {}, version),
     limits: { timers, events },
-    strictness: isStrict ? "strict" : { warn: hiddenKeyWarning() },
-    timeLimit: { allowTermination: !isStrict, ...timeLimit },
-    migrationLimit: timeLimit,
+    timeLimit: { ms: options.timeLimitMs },
   };
 }
 

@@ -4,40 +4,44 @@
  * Sloppy-mode code cannot tell that its writes to a frozen object have failed, so a query starts on drafts. A long scan of drafts would
  * exceed the time limit, so a query that has only read until then goes on with frozen records (drafts/frozen.ts).
  */
-import type { Stopwatch } from "../../runtime/api/time-limit.js";
-import { RETURN_PLAIN_DATA, synchronous } from "../classic/machine.js";
+import { describeOverrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import { ArrayDraft } from "../drafts/array-draft.js";
 import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
 import { copyOut } from "../drafts/plain-copy.js";
-import type { Strictness } from "../drafts/scope.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes } from "../values/leaves.js";
 import type { StateTree } from "../values/state-tree.js";
+import { isPromise } from "../values/values.js";
 
 /** This many accesses to drafts take a few milliseconds. */
 const PROXIED_READS = 20_000;
 
 export function runQuery<Result>(
   codec: MachineCodec,
-  strictness: Strictness,
   tree: StateTree,
   query: (state: object) => Result,
   stopwatch: Stopwatch | undefined,
 ): Result {
-  const options = { codec, purpose: "query", strictness, proxiedReads: PROXIED_READS, stopwatch } as const;
+  const options = { codec, purpose: "query", proxiedReads: PROXIED_READS, stopwatch } as const;
   const outcome = callWithDrafts(tree.queryBase, options, query);
   const { revision } = tree;
   let hasInstances = false;
   const ownLeaf = (leaf: object): object => {
     if ("next" in leaf && Symbol.iterator in leaf)
-      throw new TypeError(`the query returned an iterator, which would read a later state: ${RETURN_PLAIN_DATA}`);
+      throw new TypeError(
+        `the query returned an iterator, which would read a later state: return plain data, such as [...map.keys()]`,
+      );
     const copy = copyDateOrBytes(leaf);
     hasInstances ||= copy === leaf;
     return copy;
   };
   try {
+    // The query may have caught the error.
+    if (stopwatch?.overrun != null) throw new Error(describeOverrun(stopwatch.overrun));
     if (!outcome.ok) throw outcome.error;
-    return copyOut(synchronous(outcome.result), "the query's result", ownLeaf);
+    if (isPromise(outcome.result))
+      throw new TypeError("the query returned a promise: it must be synchronous, because the state can change while it waits");
+    return copyOut(outcome.result, "the query's result", ownLeaf);
   } finally {
     // Drafts stay usable, because programs return class instances that refer to them. Long arrays change in place, however, so
     // they must either be preserved, or their drafts must fail instead of showing the wrong elements.

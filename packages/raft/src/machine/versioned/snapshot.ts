@@ -4,8 +4,6 @@
  */
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
 import { StreamParser } from "../../runtime/group/snapshots/snapshot-body.js";
-import { cut } from "../classic/snapshot.js";
-import { SNAPSHOT_PREFIX } from "../classic/versioned-markers.js";
 import { type Capture, emptyLike, TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
 import { checkSlice, decode, roundTrip } from "../values/round-trip.js";
@@ -20,7 +18,7 @@ export interface Header {
   version: number;
   /** The stamp of the last entry, or 0. */
   stamp: number;
-  /** The index at which an unversioned state was converted, or 0. */
+  /** The index at which a classic state was converted, or 0. */
   convertedAt: number;
   /** Set once an entry has required every member to support moves. */
   hasMoves?: true;
@@ -36,12 +34,25 @@ export interface SnapshotContents {
   readonly parts: readonly Uint8Array[];
 }
 
+const SNAPSHOT_PREFIX = Uint8Array.of(0xff, ...Buffer.from("QuorateMachine"));
 const FORMAT = 1;
+const CHUNK_BYTES = 1024 * 1024;
 const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7, steps: 8 } as const;
 const RECORD_HEADER_BYTES = 5;
 const ITEM_RECORD_BYTES = 128 * 1024;
 const STEPS_PER_RECORD = 1024;
 const EMPTY = new Uint8Array(0);
+
+export function isVersionedSnapshot(firstChunk: Uint8Array): boolean {
+  return SNAPSHOT_PREFIX.every((byte, index) => firstChunk[index] === byte);
+}
+
+/** Cuts bytes into chunks of the size that a snapshot should have. */
+export function cut(bytes: Uint8Array, size = CHUNK_BYTES): Uint8Array[] {
+  const chunks: Uint8Array[] = [];
+  for (let at = 0; at < bytes.length; at += size) chunks.push(new Uint8Array(bytes.subarray(at, at + size)));
+  return chunks;
+}
 
 function record(kind: number, bytes: Uint8Array): Uint8Array {
   const writer = new ByteWriter(RECORD_HEADER_BYTES + bytes.length);
@@ -57,8 +68,8 @@ export function writeSnapshot(
 ): Iterable<Uint8Array> {
   const fields = new ByteWriter();
   for (const value of [header.version, header.stamp, header.convertedAt, timers.nextId, events.nextId]) fields.u64(value);
-  // Earlier releases ignore this byte.
-  if (header.hasMoves === true) fields.u8(1);
+  // Without this byte, a classic member of 0.13.0 would take an unconverted state for an empty one. With it, that member stops.
+  if (header.hasMoves === true || (header.version === 0 && state !== null)) fields.u8(header.hasMoves === true ? 1 : 0);
   const records = [
     [Uint8Array.of(...SNAPSHOT_PREFIX, FORMAT, ...record(RECORD.header, fields.finish()))],
     itemRecords(RECORD.timers, Array.from(timers.items.values())),

@@ -1,6 +1,15 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-/** The public types of commands, and those that only versioned machines use. */
+/** The public types of commands, migrations, timers and events. */
 import type { AbortSignalLike, ProposeOptions } from "../../runtime/api/node.js";
+import type { StateMachine } from "../../runtime/api/state-machine.js";
+
+/** One member's instance of a machine from `defineMachine`. */
+export interface DefinedMachine<State> extends StateMachine {
+  /** The live state, for fast reads and for invariants in the simulator. It is read-only. Do not keep references into it. */
+  readonly state: State;
+  /** Calls `query` with a read-only view of the state, and returns a copy of its result. */
+  read<Result>(query: (state: State) => Result): Result;
+}
 
 /** Commands by name. Each receives the state, which it may modify, followed by the caller's arguments. */
 export type MachineCommands<State> = Readonly<Record<string, (state: State, ...args: never[]) => unknown>>;
@@ -8,27 +17,20 @@ export type MachineCommands<State> = Readonly<Record<string, (state: State, ...a
 /** The arguments that a caller passes to a command. */
 export type CommandArguments<Command> = Command extends (state: never, ...args: infer Arguments) => unknown ? Arguments : never;
 
-/** The options of `defineMachine` that require `version`. */
+/** The options of `defineMachine` for migrations, timers and events. */
 export interface VersioningOptions<State, Events> {
-  /**
-   * Recommended for new programs. Inherited keys such as `constructor` are read as in plain JavaScript, and only migrations are
-   * terminated by default, which makes calls faster. Before you switch, move keys that callers choose from objects to Maps. Members
-   * can switch one at a time, in either direction. Default false.
-   */
-  readonly strict?: boolean | undefined;
+  /** @deprecated Has no effect. */
+  readonly strict?: true | undefined;
   /**
    * Functions that change the state's shape, keyed by the version that they produce. Each runs once, on the leader, when every member
    * runs at least that version. A version without a migration leaves the state unchanged. Through `this`, a migration can also
    * change the pending timers and events.
    */
   readonly migrations?: Readonly<Record<number, (this: RepairContext, state: State) => void>>;
-  /**
-   * Keeps the state from being migrated beyond this version while any member has the option, so that you can still roll back. With 0,
-   * it keeps an unversioned state from being converted.
-   */
+  /** Keeps the state from being migrated beyond this version while any member has the option, so that you can still roll back. */
   readonly holdAtVersion?: number | undefined;
   /**
-   * The initial state of version `holdAtVersion`, which must be at least 1. A group that is created during the hold starts with it,
+   * The initial state of version `holdAtVersion`. A group that is created during the hold starts with it,
    * and is migrated later like the others. Without it, such a group starts at `version`, and does not serve after a rollback.
    */
   readonly heldInitial?: object | undefined;
@@ -41,7 +43,7 @@ export interface VersioningOptions<State, Events> {
   readonly limits?: { readonly timers?: number; readonly events?: number };
 }
 
-/** What a versioned machine's commands find in `this`, besides the other commands. A command of the same name takes precedence. */
+/** What commands find in `this`, besides the other commands. A command of the same name takes precedence. */
 export interface CommandContext<Commands, Events> {
   /** The version of the state. It is lower than the definition's `version` until the migration has run. */
   readonly version: number;

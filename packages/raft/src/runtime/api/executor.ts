@@ -10,19 +10,19 @@ import type { Overrun, Stopwatch, TimeLimit } from "./time-limit.js";
 /** A symbol, because a byte-level state machine may have a property of any name. */
 export const EXECUTOR: unique symbol = Symbol.for("quorate.executor");
 
-/** A state machine from `defineMachine`. The executor is null if the definition has no `version`. */
+/** A state machine from `defineMachine`. */
 export interface WithExecutor {
-  readonly [EXECUTOR]?: Executor | null;
+  readonly [EXECUTOR]?: Executor;
   /** Ends a step when `isSliceOver` returns true, because only the node has a clock. */
   applyInSteps?(entries: readonly CommittedEntry[], isSliceOver?: () => boolean): Iterator<unknown, Results, undefined>;
 }
 
 /** Returns undefined for a byte-level state machine. */
-export function executorOf(machine: StateMachine): Executor | null | undefined {
+export function executorOf(machine: StateMachine): Executor | undefined {
   return (machine as WithExecutor)[EXECUTOR];
 }
 
-/** What a member announces about its code. Both numbers are 0 for a definition without `version`. */
+/** What a member announces about its code. Both numbers are 0 for a byte-level state machine, and for a classic one of an earlier release. */
 export interface CodeVersion {
   readonly version: number;
   /** The highest version to which this member lets the state be migrated. */
@@ -36,7 +36,7 @@ export interface MachineStatus {
   /** The `version` of this member's definition. */
   readonly version: number;
   /**
-   * The version of the state. It is 0 until the initial state has been logged, or until an unversioned state has been converted and
+   * The version of the state. It is 0 until the initial state has been logged, or until a classic state has been converted and
    * this member has dropped the log before the conversion.
    */
   readonly stateVersion: number;
@@ -89,6 +89,8 @@ export interface MigrationListener {
   /** Returns false if this process has given up on the migration. */
   tryStart(version: number): boolean;
   failed(): void;
+  /** The migration has exceeded the time limit, and may have caused an election. */
+  overran(): void;
 }
 
 /** Runs user code so that heartbeats continue (group/shared/time-slices.ts). */
@@ -120,20 +122,12 @@ export interface MachineLeader {
 export interface Batch {
   /** The machine's own entries, which come first. A null lets the node pause during long work. */
   readonly own: Iterable<Uint8Array | null>;
-  /**
-   * What happens to waiting commands. `log` appends them unchanged, because the state is not converted yet. `hold` keeps them
-   * waiting, because the state's version is changing.
-   */
-  readonly commands: "execute" | "log" | "hold";
+  /** What happens to waiting commands. `hold` keeps them waiting, because the state's version is changing. */
+  readonly commands: "execute" | "hold";
   /** Runs a command, and returns the entry to append in its place. `origin` identifies the member that has sent it. */
   execute(command: Uint8Array, origin?: string): Uint8Array;
   /** Returns an entry that reports, without running the command, that the leader is overloaded. */
   decline(command: Uint8Array): Uint8Array;
-  /**
-   * Runs one slice of steps that call `execute`, under the time limit. A step that is stopped must be repeated with the same command,
-   * for which `execute` then returns the failure, unless the command deserves another try.
-   */
+  /** Runs one slice of steps that call `execute`, under the time limit. */
   slice(step: () => boolean): void;
-  /** True if a slice was stopped outside a command. The batch and its leader may be half updated, and must both be discarded. */
-  isBroken(): boolean;
 }

@@ -1,15 +1,6 @@
 /** The rules for the options of `defineMachine`, and of the methods of its result. */
 import { DAY_MS } from "./node-call-options.js";
-import {
-  BOOLEAN,
-  checkedLater,
-  FUNCTION,
-  type OptionRule,
-  type OptionRules,
-  orInfinity,
-  readOptions,
-  wholeFrom,
-} from "./option-rules.js";
+import { checkedLater, FUNCTION, type OptionRule, type OptionRules, orInfinity, readOptions, wholeFrom } from "./option-rules.js";
 
 export const MAX_RETRY_DELAY_MS = 300_000;
 /** Below the capacity of a Map. */
@@ -24,9 +15,8 @@ const version: OptionRule = { values: wholeFrom(1, MAX_VERSION).values, accepts:
 const MACHINE_OPTIONS = {
   defineMachine: {
     version,
-    strict: BOOLEAN,
+    strict: { values: "true, because every machine is strict", accepts: (value) => value === true },
     timeLimitMs: orInfinity(wholeFrom(1, DAY_MS)),
-    allowTermination: BOOLEAN,
     ...checkedLater([
       "initial",
       "commands",

@@ -117,7 +117,7 @@ export type Consistency = "linearizable" | "lease" | "stale" | { readonly atLeas
 /** Options for `read`. */
 export interface ReadOptions {
   /** @internal Stops the query at a time limit, which is the node's default if `ms` is undefined. */
-  readonly timeLimit?: { readonly ms: number | undefined; readonly allowTermination?: boolean; name(): string };
+  readonly timeLimit?: { readonly ms: number | undefined; name(): string };
   readonly consistency?: Consistency;
   /** At most 86,400,000 (one day), default 5,000. */
   readonly timeoutMs?: number;

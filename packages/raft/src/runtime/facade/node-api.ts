@@ -24,7 +24,6 @@ import type {
 } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { isTerminable } from "../api/time-limit.js";
 import type { Group } from "../group/group.js";
 import type { BackupSource } from "../group/online-backup.js";
 import { NO_REPLICA, unexplained } from "../group/outcomes.js";
@@ -139,7 +138,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
   return Object.assign(api, { [LOG_WARNING]: (message: string) => warnThroughLogger(node, message) });
 }
 
-/** The query runs in its caller's async context, unless it can be terminated. */
+/** The query runs in its caller's async context. */
 function read<Machine extends StateMachine, T>(
   node: Group<Machine>,
   query: Query<Machine, T>,
@@ -148,7 +147,6 @@ function read<Machine extends StateMachine, T>(
   const { consistency = "linearizable", timeoutMs, signal, timeLimit } = optionsOf("read", options);
   if (typeof query !== "function")
     return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
-  const isDetached = isTerminable(timeLimit);
   let scope: AsyncScope | null = null;
   const submit: Submit<T> = (settle) => {
     const giveUp = submitQuery(
@@ -172,10 +170,10 @@ function read<Machine extends StateMachine, T>(
       timeLimit,
     );
     // A query that has run at once was in its caller's context anyway.
-    if (giveUp !== null && !isDetached) scope = contextsOf(node.clock).capture();
+    if (giveUp !== null) scope = contextsOf(node.clock).capture();
     return giveUp;
   };
-  return isDetached ? promised(node, signal, submit) : promisedInPlace(signal, submit);
+  return promisedInPlace(signal, submit);
 }
 
 /** Does not wait until the directory is released, because a disk that has failed may never respond. */

@@ -173,7 +173,7 @@ export class Reads {
         else this.#runnable.push(read);
   }
 
-  /** Runs one slice of queries. They are settled afterwards, because the time limit could interrupt that halfway. */
+  /** Runs one slice of queries. They are settled afterwards, so that their callers do not count toward the slice. */
   #runQueries(): void {
     const reads = this.#runnable;
     const { limit } = (reads[0] as Read).query as LimitedQuery;
@@ -182,10 +182,9 @@ export class Reads {
     const overrun = this.#slices().run(limit, (stopwatch) => {
       const { settled, query } = reads[started++] as Read;
       if (!settled) query?.run(stopwatch);
-      stopwatch.throwIfOverrun();
+      if (stopwatch.overrun !== null) return false;
       finished = started;
-      const next = reads[finished]?.query?.limit;
-      return next?.ms === limit.ms && next.allowTermination === limit.allowTermination;
+      return reads[finished]?.query?.limit.ms === limit.ms;
     });
     const stopped = started > finished ? reads[finished] : undefined;
     this.#runnable = reads.slice(started);
@@ -199,9 +198,8 @@ export class Reads {
     const name = read.query?.name();
     const isSame = ({ query }: Read): boolean => query?.name() === name;
     this.#runnable = [...this.#runnable.filter((each) => !isSame(each)), ...this.#runnable.filter(isSame)];
-    const retry = overrun.kind === "interrupted" ? "now" : "never";
     const message = `the query ${name} failed: ${describeOverrun(overrun)}`;
-    this.settle(read, new RaftError("timeout", message, { outcome: "not-executed", retry }));
+    this.settle(read, new RaftError("timeout", message, { outcome: "not-executed", retry: "never" }));
   }
 
   expire(now: Micros, error: () => RaftError): void {

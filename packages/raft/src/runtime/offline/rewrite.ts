@@ -35,7 +35,7 @@ const ENTRIES_PER_BATCH = 1024;
 export function* rewritten(state: SourceState, rewrite: StateRewrite | undefined): Task<SourceState> {
   if (rewrite === undefined) return state;
   const { machine, host } = yield* replayed(state, rewrite.stateMachine);
-  const executor = executorOf(machine) as Partial<Rewritable> | null | undefined;
+  const executor = executorOf(machine) as Partial<Rewritable> | undefined;
   if (executor?.rewrite === undefined) rewrite.change(machine);
   else executor.rewrite(() => rewrite.change(machine));
   return { ...state, replacement: host.freeze() };

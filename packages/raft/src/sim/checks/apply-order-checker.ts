@@ -102,11 +102,6 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     });
   }
 
-  /** Whether any leader has computed an entry for a versioned machine. */
-  get hasExecuted(): boolean {
-    return this.#computedFor.size > 0;
-  }
-
   /** Reports a read in the middle of a batch. Batches must appear atomic. */
   sawPart(name: string): never {
     return this.#complain(`the state of ${name} was read or replaced between two slices of a command`);
@@ -232,7 +227,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
   readonly applyInSteps?: (entries: readonly CommittedEntry[]) => Iterator<unknown, Results, undefined>;
   #isBetweenSlices = false;
   readonly durable?: DurableStorage;
-  readonly [EXECUTOR]: Executor | null | undefined;
+  readonly [EXECUTOR]: Executor | undefined;
   readonly #newInner: () => Machine;
   /**
    * The state that a snapshot is being restored into. The current state stays in use until then. Only for machines that keep
@@ -260,7 +255,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     this.#inner = newInner();
     this.#applyOrder = applyOrder;
     const executor = executorOf(this.#inner);
-    this[EXECUTOR] = executor == null ? executor : applyOrder.executorFor(name, executor, surroundings, () => this.position);
+    this[EXECUTOR] = executor && applyOrder.executorFor(name, executor, surroundings, () => this.position);
     if (slices !== null) this.applyInSteps = (entries) => this.#applySliced(entries, slices);
     if (disk === null) return;
     const state = {
@@ -273,11 +268,6 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
       },
     };
     this.durable = storageOn(disk.at, state, disk.timing);
-  }
-
-  /** A versioned machine relies on its barrier, so that later code never replays the commands from before a conversion. */
-  get logBarrier(): number {
-    return this[EXECUTOR] == null ? 0 : (this.#inner.logBarrier ?? 0);
   }
 
   get inner(): Machine {
@@ -388,9 +378,9 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     this.#sawState(this.position, digest);
   }
 
-  /** Before its first entry, a versioned machine has no replicated state: its snapshot omits `initial`, unlike a classic one's. */
+  /** Before its first entry, a versioned machine has no replicated state: its snapshot omits `initial`. */
   #sawState(position: number, digest: number): void {
-    if (position > 0 || (this[EXECUTOR]?.code.allowed ?? 0) === 0) this.#applyOrder.sawState(this.#name, position, digest);
+    if (position > 0 || this[EXECUTOR] === undefined) this.#applyOrder.sawState(this.#name, position, digest);
   }
 
   #showState(): void {

@@ -92,6 +92,5 @@ function checkedBatch(batch: Batch, pipeline: Computed, owner: ExecutorOwner): B
     },
     decline: (command) => entryOf(numberOf(command), batch.decline(command.subarray(NUMBER_BYTES))),
     slice: (step) => batch.slice(step),
-    isBroken: () => batch.isBroken(),
   };
 }

@@ -17,8 +17,6 @@ export interface RolloutOptions<Machine extends StateMachine> {
   /** The code version of the workload's state machine, and of each that is deployed over it. */
   readonly codes: readonly CodeVersion[];
   readonly cluster: Cluster<Machine>;
-  /** Whether any leader has computed an entry that an unversioned definition cannot apply. */
-  readonly hasExecuted: () => boolean;
   readonly complain: (text: string) => never;
   readonly report: (text: string) => void;
 }
@@ -27,21 +25,16 @@ const RESTART_MICROS = 20_000;
 
 export class Rollout<Machine extends StateMachine> {
   readonly #options: RolloutOptions<Machine>;
-  /** The definition that converts an unversioned state, or -1 if there is none. */
-  readonly #converter: number;
-  #isConverted = false;
   /** The highest version that each upgraded node has ever allowed. */
   readonly #allowed = new Map<Member<Machine>, number>();
 
   constructor(options: RolloutOptions<Machine>) {
     this.#options = options;
-    const first = options.codes.findIndex(({ version }) => version > 0);
-    this.#converter = first > 0 ? first : -1;
   }
 
-  /** Selects the definition for the node's next start. Returns false if the node need not, or may not yet, run it. */
+  /** Selects the definition for the node's next start. Returns false if the node runs it already. */
   select(member: Member<Machine>, deployed: number): boolean {
-    if (member.deployed === deployed || deployed >= this.#options.codes.length || !this.#mayRun(member, deployed)) return false;
+    if (member.deployed === deployed || deployed >= this.#options.codes.length) return false;
     const verb = deployed > member.deployed ? "upgraded" : "rolled back";
     this.#options.report(`${member.name} is ${verb} to ${deployed === 0 ? "stateMachine" : `deploys[${deployed - 1}]`}`);
     member.deployed = deployed;
@@ -58,22 +51,6 @@ export class Rollout<Machine extends StateMachine> {
     const { cluster, complain } = this.#options;
     const unready = cluster.members.find((member) => this.#allowedBy(member) < version);
     if (unready !== undefined) complain(`the state was migrated to version ${version}, which ${unready.name} has never allowed`);
-  }
-
-  /** Until a conversion has completed, every member runs every command, so the commands must not change. */
-  #mayRun(member: Member<Machine>, deployed: number): boolean {
-    if (this.#converter < 0 || deployed <= this.#converter) return true;
-    this.#isConverted ||= this.#haveVersion(1) && this.#members.length > 0;
-    // A node that has not learned of its removal may still have the unversioned log.
-    return this.#isConverted && (member.configuration === null || this.#members.includes(member));
-  }
-
-  /** An unversioned definition stops its node at the first versioned entry. Upgrades the node if that may have happened. */
-  upgradeIfStopped(member: Member<Machine>): boolean {
-    const deployed = member.instance?.deployed ?? member.deployed;
-    if (deployed >= this.#converter || !this.#options.hasExecuted()) return false;
-    if (member.deployed < this.#converter) this.select(member, this.#converter);
-    return true;
   }
 
   /** Upgrades the nodes that were rolled back after a migration, because they serve no clients. */
@@ -95,10 +72,8 @@ export class Rollout<Machine extends StateMachine> {
     const { cluster, codes } = this.#options;
     const isSettled = (): boolean => hasConverged(cluster, cluster.inService, true);
     for (const [deployed, { allowed }] of codes.entries()) {
-      if (!cluster.members.some((member) => this.#mayRun(member, deployed))) return;
       for (const member of cluster.members) {
-        if (Math.min(member.deployed, member.instance?.deployed ?? deployed) >= deployed || !this.#mayRun(member, deployed))
-          continue;
+        if (Math.min(member.deployed, member.instance?.deployed ?? deployed) >= deployed) continue;
         this.#restart(member, Math.max(member.deployed, deployed));
         waitFor(() => `equal states after ${member.name} was upgraded`, isSettled);
       }

@@ -13,14 +13,14 @@ export function definitionsOf({ stateMachine, deploys = [] }: Definitions): read
   return [stateMachine, ...deploys];
 }
 
-/** The code version of each definition. Both of its numbers are 0 for an unversioned one. */
+/** The code version of each definition. Both of its numbers are 0 for a byte-level state machine. */
 export function codesOf(workload: Definitions): readonly CodeVersion[] {
   return definitionsOf(workload).map((create) => executorOf(create())?.code ?? { version: 0, allowed: 0 });
 }
 
 /**
- * Creates the machine of a process, or else one that can apply the whole log. That is the first versioned definition, which still
- * has the unversioned commands and can apply any later entry. If there is none, only the last definition has every command.
+ * Creates the machine of a process, or else one that can apply the whole log. Any definition from `defineMachine` can. Of
+ * byte-level state machines, only the last has every command.
  */
 export function factoryOf<Machine>(workload: Definitions, codes: readonly CodeVersion[]) {
   const definitions = definitionsOf(workload);

@@ -11,7 +11,6 @@ import { VirtualHosts, type VirtualHostsOptions } from "./virtual-hosts.js";
 export const define = (more: object = {}) =>
   defineMachine({
     version: 1,
-    strict: true,
     initial: { count: 0 },
     events: {} as { added: number },
     commands: {

@@ -91,14 +91,6 @@ test("a host with older code attracts no leaders, and a migration is not interru
   expect(fleet.leads("c")).toBeGreaterThan(0);
 });
 
-test("a host that a termination may have damaged does not get its groups back", () => {
-  const { fleet } = balanced("abc", 12, { each: () => ({ stateMachine: machine(1) }) });
-  restart(fleet, "c", 5000);
-  fleet.at("c").host.root.hostProcess.slices.damage = "terminated";
-  fleet.run(40_000);
-  expect(fleet.leads("c")).toBe(0);
-});
-
 test("a group that its preferred leader keeps giving away is returned ever more rarely", () => {
   const { fleet } = balanced("abc", 1, { each: (name) => ({ priority: name === "c" ? 2 : 1 }) });
   let returns = 0;

@@ -125,13 +125,13 @@ test("commands to many groups share one write", () => {
 
 test("after a slow piece of user code, the next waits for all due timers, however many passes they need", () => {
   const { state, clock, passes, seen, pass, fireTimers } = setUp();
-  const slices = new TimeSlices(clock, { id: "a", heartbeatIntervalMs: 100, electionTimeoutMs: 1000 }, passes);
+  const slices = new TimeSlices(clock, { heartbeatIntervalMs: 100, electionTimeoutMs: 1000 }, passes);
   const heartbeat = () => {
     state.now += SLICE_MICROS;
     seen.push("heartbeat");
   };
   for (let group = 0; group < 8; group += 1) passes.setTimer(HEARTBEAT_MICROS, () => passes.setImmediate(heartbeat));
-  slices.run({ ms: Number.POSITIVE_INFINITY, allowTermination: false }, () => {
+  slices.run({ ms: Number.POSITIVE_INFINITY }, () => {
     state.now += 4 * HEARTBEAT_MICROS;
     return false;
   });

@@ -18,7 +18,6 @@ type State = { orders: string[] };
 const define = (more: object = {}) =>
   defineMachine({
     version: 1,
-    strict: true,
     initial: { orders: [] as string[] },
     commands: {
       order(state, item: string): number {

@@ -300,8 +300,8 @@ describe("a group that is created during a deploy", () => {
     expect(nodeOn("a").status().warnings).toEqual([expect.stringContaining("heldInitial")]);
   });
 
-  test("refuses heldInitial without a hold, or while the state is unversioned and its log is replayed from initial", () => {
-    for (const holdAtVersion of [undefined, 0])
+  test("refuses heldInitial without a hold", () => {
+    for (const holdAtVersion of [undefined, 2])
       expect(() => define({ ...second, holdAtVersion, heldInitial: { count: 7 } })).toThrow("heldInitial has no effect");
   });
 

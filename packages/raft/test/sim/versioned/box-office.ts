@@ -1,5 +1,5 @@
 /**
- * Four releases of one state machine, for the simulator to deploy over each other. The state keeps its own accounts, so that an
+ * Three releases of one state machine, for the simulator to deploy over each other. The state keeps its own accounts, so that an
  * invariant notices a lost or repeated change.
  */
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
@@ -73,12 +73,7 @@ const deterministic = {
   },
 };
 
-/** By default, deploys turn `strict` on and off again. VERSIONED_STRICT=0 or 1 gives every release the same value. */
-const isStrict = (version: number): boolean => Number(process.env["VERSIONED_STRICT"] ?? version === 2) === 1;
-
-export const unversioned = defineMachine({ initial: initial("first"), commands: deterministic });
-
-export const version1 = defineMachine({ version: 1, strict: isStrict(1), initial: initial("first"), commands: deterministic });
+export const version1 = defineMachine({ version: 1, initial: initial("first"), commands: deterministic });
 
 /** Version 3 changes the rule for booking codes, and has a migration that is too large for one entry. */
 function laterVersion(version: 2 | 3, holdAtVersion?: number) {
@@ -87,7 +82,6 @@ function laterVersion(version: 2 | 3, holdAtVersion?: number) {
   if (version === 3) edited.prices = [1];
   return defineMachine({
     version,
-    strict: isStrict(version),
     holdAtVersion,
     initial: edited,
     migrations: {

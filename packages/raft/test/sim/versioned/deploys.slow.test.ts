@@ -2,7 +2,6 @@
 import crypto, { getRandomValues, randomBytes, randomInt, randomUUID } from "node:crypto";
 import { expect, test } from "vitest";
 import { type DefinedMachine, defineMachine } from "../../../src/index.js";
-import { ApplyOrderChecker, CheckedMachine } from "../../../src/sim/checks/apply-order-checker.js";
 import {
   drawPlan,
   explainFinding,
@@ -11,12 +10,11 @@ import {
   type Plan,
   registers,
   runPlan,
-  type SimulatedNode,
   simulate,
   type Workload,
 } from "../../../src/sim/index.js";
 import { World } from "../../../src/sim/world.js";
-import { unversioned, version1 } from "./box-office.js";
+import { classic } from "../../machine/local.js";
 
 const CALM = { nodes: 3, standby: 0, kinds: [], stormMicros: 300_000 };
 
@@ -116,35 +114,14 @@ test("a command that needs a migration that has not run yet is found, shrunk and
   expect(explainPlan(JSON.parse(JSON.stringify(failure?.plan)) as Plan, workload).timeline).toEqual(failure?.timeline);
 });
 
-test("a changed rule makes an unversioned machine diverge, but not a versioned one", () => {
-  const complaintOf = (version: number | undefined): string | undefined => {
-    const [stateMachine, changed] = [1, 2].map((by) =>
-      defineMachine({ version, initial: { n: 0 }, commands: { add: (state: { n: number }) => (state.n += by) } }),
-    );
-    if (stateMachine === undefined || changed === undefined) return undefined;
-    const workload = { name: "changed", stateMachine, deploys: [changed], operation: () => changed.operation("add") };
+test("a changed rule makes a byte-level machine diverge, but not a defined one", () => {
+  const adding = (by: number) => defineMachine({ version: 1, initial: { n: 0 }, commands: { add: (state) => (state.n += by) } });
+  const complaintOf = (stateMachine: () => DefinedMachine<object>, changed: typeof stateMachine): string | undefined => {
+    const workload = { name: "changed", stateMachine, deploys: [changed], operation: () => adding(1).operation("add") };
     return explainPlan(drawPlan(1, CALM), workload).timeline.at(-1);
   };
-  expect(complaintOf(undefined)).toMatch(/WRONG: .*different result/);
-  expect(complaintOf(1)).toMatch(/^nothing is wrong/);
-});
-
-test("a member reports a conversion only when a restart can no longer replay the unversioned commands", () => {
-  const reported: number[] = [];
-  const poll = (node: SimulatedNode<unknown>): void => {
-    const { machine, firstLogIndex } = node.status();
-    if (machine?.stateVersion === 1) reported.push(firstLogIndex);
-    else node.clock.setTimer(node.clock.now() + 500, () => poll(node));
-  };
-  const drawn = drawPlan(1, CALM);
-  const plan = { ...drawn, options: { ...drawn.options, snapshotLogEntries: 10_000, snapshotLogBytes: 1_000_000 } };
-  const operation = () => version1.operation("ticket");
-  new World({
-    plan,
-    workload: { name: "converted", stateMachine: unversioned, deploys: [version1], operation, program: poll },
-  }).run();
-  expect(reported.length).toBeGreaterThanOrEqual(3);
-  expect(reported).not.toContain(1);
+  expect(complaintOf(classic(adding(1)), classic(adding(2)))).toMatch(/WRONG: .*different result/);
+  expect(complaintOf(adding(1), adding(2))).toMatch(/^nothing is wrong/);
 });
 
 test("a migration that fails is reported with its reason", () => {
@@ -158,19 +135,4 @@ test("a migration that fails is reported with its reason", () => {
 
 test("deploys must be a list of definitions", () => {
   expect(() => simulate({ workload: { ...registers, deploys: registers.stateMachine as never } })).toThrow("it must be a list");
-});
-
-test("before the first command, only the states of classic machines must be equal", () => {
-  const checker = new ApplyOrderChecker<DefinedMachine<object>>(unversioned, null, expect.unreachable);
-  const compare = (definition: () => DefinedMachine<object>): void => new CheckedMachine("a", definition, checker).compareState();
-  compare(unversioned);
-  compare(version1);
-  expect(() => compare(defineMachine({ initial: [], commands: { look() {} } }))).toThrow("after 0 commands differs");
-});
-
-test("a member can be rolled back to a classic definition after a snapshot that precedes the first command", () => {
-  const chunks = [...version1().snapshot()];
-  const machine = unversioned();
-  for (const [index, chunk] of chunks.entries()) machine.restore(chunk, index === chunks.length - 1);
-  expect([...machine.snapshot()]).toEqual([...unversioned().snapshot()]);
 });

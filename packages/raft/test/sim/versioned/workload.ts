@@ -13,17 +13,7 @@ import {
   type Workload,
   type WriteOperation,
 } from "../../../src/sim/index.js";
-import {
-  type BoxOffice,
-  MAX_ENTRY_BYTES,
-  RECENT,
-  SEATS,
-  unversioned,
-  version1,
-  version2,
-  version3,
-  version3Held,
-} from "./box-office.js";
+import { type BoxOffice, MAX_ENTRY_BYTES, RECENT, SEATS, version1, version2, version3, version3Held } from "./box-office.js";
 import { PipelineCoverage } from "./pipeline-coverage.js";
 
 type Machine = DefinedMachine<BoxOffice>;
@@ -32,7 +22,7 @@ const HANDLER_MICROS = 150_000;
 
 /** The first definition, and those that are deployed over it. */
 const HISTORIES = [
-  [unversioned, version1, version2],
+  [version1, version2],
   [version1, version2, version3],
   [version2, version3Held, version3],
 ] as const;
@@ -116,7 +106,7 @@ export function runOf(seed: number): Run {
     deploys: deploys.map((each) => pipelines.observed(each)),
     model: tickets,
     operation(random, { number, deployed = 0 }) {
-      return operation(random, number, deployed + (seed % HISTORIES.length) >= 2);
+      return operation(random, number, deployed > 0 || stateMachine !== version1);
     },
     invariant(machine) {
       const { fired = 0, canceled = 0, pending } = machine.state.reminders ?? {};

@@ -80,7 +80,7 @@ export const HEAP: readonly Mutant[] = [
     {
       id: "HP21",
       title: "a leader chooses a successor that has no state",
-      find: "this.#isSuspended || this.#declinesLeadership ? 0 : group.options.priority",
+      find: "this.#isSuspended ? 0 : group.options.priority",
       replace: "group.options.priority",
     },
     {
@@ -93,9 +93,9 @@ export const HEAP: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/versioned/leader.ts", "machine/initial-state", [
     {
       id: "HP22",
-      title: "a command is logged although the initial state is not stored",
-      find: "this.#applied.isPristine ? this.#versionFailure : null",
-      replace: "null as string | null",
+      title: "a command runs although the initial state is not stored",
+      find: "    if (header.version === 0) {",
+      replace: "    if (header.version < 0) {",
     },
     {
       id: "HP23",

@@ -2,21 +2,6 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const MACHINE: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/machine/classic/machine.ts", "machine/define-machine", [
-    {
-      id: "TM01",
-      title: "a command whose result cannot be encoded keeps its changes",
-      find: "const bytes = encodeResult(this.codec, result);",
-      replace: `for (const change of changes.splice(0)) this.tree.apply(change);
-    const bytes = encodeResult(this.codec, result);`,
-    },
-    {
-      id: "TM02",
-      title: "a stack overflow becomes the command's result on this member only",
-      find: "      if (isStackOverflow(error)) throw error;\n",
-      replace: "      void isStackOverflow;\n",
-    },
-  ]),
   ...bugsIn("packages/raft/src/machine/values/round-trip.ts", "machine/define-machine", [
     {
       id: "TM03",
@@ -62,14 +47,6 @@ export const MACHINE: readonly Mutant[] = [
       find: "this.exposeBuiltIns();\n    const copy",
       replace: "const copy",
       caughtBy: { file: "machine/plain-data" },
-    },
-  ]),
-  ...bugsIn("packages/raft/src/machine/drafts/draft.ts", "machine/strict", [
-    {
-      id: "PD14",
-      title: "a strict machine's time limit does not stop a scan of keys",
-      find: "this.scope.checkScan();",
-      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/values/realms.ts", "machine/realms", [
@@ -177,26 +154,58 @@ export const MACHINE: readonly Mutant[] = [
       replace: "void mapsOfImmutables;",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/drafts/hidden-keys.ts", "machine/inherited-keys", [
-    {
-      id: "PD12",
-      title: "an explicit read of .constructor returns undefined, so a duplicate check misses a duplicate",
-      find: "NAMED_AFTER.test(after)",
-      replace: "NAMED_AFTER.source === after",
-    },
-    {
-      id: "PD13",
-      title: "a library that looks up the caller-supplied key 'constructor' in the state gets Object",
-      find: 'site.startsWith("node:")',
-      replace: "isLibrary(site)",
-    },
-  ]),
   ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/differential", [
     {
       id: "PD07",
       title: "a large migration drops the properties of a Map",
       find: "storedTreeOf(migrated, checkShape);",
       replace: "storedTreeOf(migrated);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/classic/replay.ts", "machine/define-machine", [
+    {
+      id: "TM02",
+      title: "a stack overflow becomes the command's result on this member only",
+      find: "if (isStackOverflow(error)) throw error;",
+      replace: "void isStackOverflow;",
+    },
+    {
+      id: "TM01",
+      title: "a command whose result cannot be encoded keeps its changes",
+      find: "const bytes = encodeResult(codec, result);",
+      replace: "for (const change of changes.splice(0)) tree.apply(change);\n  const bytes = encodeResult(codec, result);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/draft.ts", "machine/slow-work", [
+    {
+      id: "PD14",
+      title: "the time limit does not stop a scan of keys",
+      find: "this.scope.checkScan();",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/leader.ts", "machine/time-limit", [
+    {
+      id: "OM01",
+      title: "a migration that has exceeded the time limit is committed",
+      find: "stopwatch.checkTotal();",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/machine.ts", "machine/versioned", [
+    {
+      id: "OM02",
+      title: "a classic command is replayed with code that expects a migrated state",
+      find: "version <= versioning.allowed",
+      replace: "version < 0",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/snapshot.ts", "machine/versioned", [
+    {
+      id: "OM03",
+      title: "a classic member takes the snapshot of an unconverted state for an empty one",
+      find: " || (header.version === 0 && state !== null)",
+      replace: "",
     },
   ]),
 ];

@@ -273,7 +273,7 @@ export const OUTCOMES: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/classic/large-json.ts", "machine/large-json", [
+  ...bugsIn("packages/raft/src/machine/classic/snapshot.ts", "machine/large-json", [
     {
       id: "OU39",
       title: "an escaped quote ends a string of a large snapshot",
@@ -375,8 +375,8 @@ export const OUTCOMES: readonly Mutant[] = [
     {
       id: "OU52",
       title: "a watch ends if its reads time out during a restore",
-      find: "|| runs > 1)",
-      replace: "|| runs < 1)",
+      find: '.retry !== "now") throw error;',
+      replace: '.retry !== "never") throw error;',
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/member-id.ts", "runtime/unsent-responses", [

@@ -92,8 +92,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VM06",
       title: "a command does not see the changes of the earlier commands in its batch",
-      find: "this.#pipeline.catchUp();\n    this.#running = command;",
-      replace: "this.#running = command;",
+      find: "this.#pipeline.catchUp();\n    return this.#call(",
+      replace: "return this.#call(",
     },
     {
       id: "VM11",
@@ -104,22 +104,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL01",
       title: "commands and timers have no time limit",
-      find: "slices.run(limit, step)",
-      replace: "slices.run({ ...limit, ms: Number.POSITIVE_INFINITY }, step)",
-      caughtBy: { file: "machine/time-limit" },
-    },
-    {
-      id: "VL02",
-      title: "a batch continues although it was stopped while recording a command's effects",
-      find: "    this.#running = null;\n    return this.#pipeline",
-      replace: "    return this.#pipeline",
-      caughtBy: { file: "machine/time-limit" },
-    },
-    {
-      id: "VL03",
-      title: "a command that was terminated at its time limit can still use `this`",
-      find: "definition.within(null, () => slices.run(limit, step))",
-      replace: "slices.run(limit, step)",
+      find: "slices.run(this.#applied.definition.versioning.timeLimit, step)",
+      replace: "slices.run({ ms: Number.POSITIVE_INFINITY }, step)",
       caughtBy: { file: "machine/time-limit" },
     },
     {
@@ -206,28 +192,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL21",
       title: "a pause of the process counts toward a command's time limit",
-      find: "now - this.#start - this.#longestGap;",
-      replace: "now - this.#start;",
-    },
-  ]),
-  ...bugsIn("packages/raft/src/runtime/group/machine/execution.ts", "machine/handover", [
-    {
-      id: "VL23",
-      title: "a leader keeps its leadership after its state machine code was terminated",
-      find: "if (this.#mayAppend) this.#handOverIfDamaged();",
-      replace: "if (this.#term < 0) this.#handOverIfDamaged();",
-    },
-    {
-      id: "VL24",
-      title: "a leader runs the rest of its batch after its state machine code was terminated",
-      find: "this.#mustHandOver && !wasDamaged;",
-      replace: "wasDamaged && false;",
-    },
-    {
-      id: "VL25",
-      title: "members whose state machine code was terminated transfer leadership to each other forever",
-      find: 'this.#hasHandedOverDamaged = "target" in',
-      replace: 'this.#hasHandedOverDamaged = "never" in',
+      find: "now - this.#start - this.#longestGap",
+      replace: "now - this.#start",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/machine/migration-attempts.ts", "machine/long-migration", [
@@ -241,22 +207,6 @@ export const VERSIONED: readonly Mutant[] = [
       id: "VL28",
       title: "planned leadership transfers make a process give up a migration",
       find: "!attempt.isTransferring && ",
-      replace: "",
-    },
-  ]),
-  ...bugsIn("packages/raft/src/platform/process/termination.ts", "platform/termination", [
-    {
-      id: "VL26",
-      title: "a vm timeout is started without free file descriptors, which aborts the process",
-      find: "if (!hasSpareDescriptors()) {",
-      replace: "if (hasSpareDescriptors.length > 0) {",
-    },
-  ]),
-  ...bugsIn("packages/raft/src/machine/drafts/call.ts", "machine/slow-work", [
-    {
-      id: "VL22",
-      title: "a command that catches the error of its time limit is committed",
-      find: "options.stopwatch?.throwIfOverrun();",
       replace: "",
     },
   ]),
@@ -314,6 +264,14 @@ export const VERSIONED: readonly Mutant[] = [
       title: "close does not wait for acknowledgements",
       find: "Promise.all(this.#acknowledgements)",
       replace: "null",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "machine/slow-work", [
+    {
+      id: "VL22",
+      title: "a command that catches the error of its time limit is committed",
+      find: "if (stopwatch.overrun !== null) return",
+      replace: "if (stopwatch.overrun !== null && !outcome.ok) return",
     },
   ]),
 ];

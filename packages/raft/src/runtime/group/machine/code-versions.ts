@@ -3,8 +3,6 @@
  *
  * Announcements only decide when a migration starts. They are not needed for safety, because a member whose code is older than the
  * state notices that itself. They therefore stay out of the log, which also keeps them from outliving the process that made them.
- *
- * Nor could they be logged like the store's feature versions, because an unversioned log has nowhere to keep them.
  */
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";

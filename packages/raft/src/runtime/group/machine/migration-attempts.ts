@@ -63,6 +63,15 @@ export class MigrationAttempts implements MigrationListener {
     this.#end("failed");
   }
 
+  /** Each new leader would otherwise run it again, and lose its term in the same way. */
+  overran(): void {
+    if (this.#current !== null) this.#countInterruption(this.#current.version);
+  }
+
+  #countInterruption(version: number): void {
+    this.#interruptions.set(version, (this.#interruptions.get(version) ?? 0) + 1);
+  }
+
   /** The leader has turned to commands, because a member has left since an attempt was stopped. */
   postponed(): void {
     this.#end("interrupted");
@@ -81,8 +90,7 @@ export class MigrationAttempts implements MigrationListener {
     else if (role === "leader" && currentTerm === attempt.term) attempt.isTransferring = transferring;
     else {
       // An attempt that took less than a slice cannot have caused the election, and costs little to repeat.
-      if (!attempt.isTransferring && attempt.work >= SLICE_MICROS)
-        this.#interruptions.set(attempt.version, (this.#interruptions.get(attempt.version) ?? 0) + 1);
+      if (!attempt.isTransferring && attempt.work >= SLICE_MICROS) this.#countInterruption(attempt.version);
       this.#end("interrupted");
     }
   }

@@ -32,7 +32,6 @@ interface GreetingParts {
 export class Greetings {
   readonly #parts: GreetingParts;
   #isSuspended = false;
-  #declinesLeadership = false;
 
   constructor(parts: GreetingParts) {
     this.#parts = parts;
@@ -85,7 +84,7 @@ export class Greetings {
       lastIndex: raft.durableIndex,
       lastTerm: raft.termAt(raft.durableIndex) ?? 0,
       recovering: raft.recovering !== null,
-      priority: this.#isSuspended || this.#declinesLeadership ? 0 : group.options.priority,
+      priority: this.#isSuspended ? 0 : group.options.priority,
       wasMember: removal.wasMember,
     };
     group.hostProcess.peers.send(name, encodeNote(group.number, { kind: "peerLog", peerLog }));
@@ -95,13 +94,6 @@ export class Greetings {
   suspendCampaigns(isSuspended: boolean): void {
     this.#isSuspended = isSuspended;
     this.#parts.driver.feed((core, now) => core.suspendCampaigns(now, isSuspended));
-    this.#announcePriority();
-  }
-
-  /** Announces the priority 0 from now on. This member can still win an election. */
-  declineLeadership(): void {
-    if (this.#declinesLeadership) return;
-    this.#declinesLeadership = true;
     this.#announcePriority();
   }
 

@@ -2,9 +2,8 @@
  * Shares a process's thread between user code and Raft. Commands, timers, migrations and queries all run in slices, by three rules:
  *
  * 1. A slice starts no further piece of work after 10 ms.
- * 2. A piece that exceeds its time limit gets an error when it next uses the state (stopwatch.ts). If it never does, it is
- *    terminated shortly before an election would start. That can leave any library half updated, so it is the last resort.
- *    Without termination, copying a large result has no limit.
+ * 2. A piece that exceeds its time limit gets an error when it next uses the state (stopwatch.ts). One that never does blocks
+ *    the process, because terminating it would skip its `finally` blocks and leave libraries half updated.
  * 3. After slices have taken half a heartbeat interval in total, none starts until the timers that are due have run.
  *
  * However many slow pieces are waiting, only one of them therefore delays a heartbeat. After a piece has been stopped, other
@@ -23,15 +22,11 @@ export const SLICE_MICROS = 10_000;
 /** A time limit whose default has been filled in. */
 export interface SliceLimit extends TimeLimit {
   readonly ms: number;
-  readonly allowTermination: boolean;
 }
 
-type Timing = Pick<NodeOptions, "id" | "heartbeatIntervalMs" | "electionTimeoutMs">;
+type Timing = Pick<NodeOptions, "heartbeatIntervalMs" | "electionTimeoutMs">;
 
 export class TimeSlices {
-  /** Asks for a restart, once a user's function has been terminated in this process. */
-  damage: string | null = null;
-  readonly #options: Timing;
   readonly #clock: Clock;
   readonly #scheduler: Pick<Clock, "setImmediate" | "setTimer">;
   readonly #budget: Micros;
@@ -45,7 +40,6 @@ export class TimeSlices {
   /** A pause waits in `scheduler`, behind the drivers' timers and turns, however many passes they need. */
   constructor(clock: Clock, options: Timing, scheduler: Pick<Clock, "setImmediate" | "setTimer"> = clock) {
     this.#scheduler = scheduler;
-    this.#options = options;
     this.#clock = clock;
     this.#budget = (options.heartbeatIntervalMs * 1000) / 2;
   }
@@ -58,15 +52,12 @@ export class TimeSlices {
     return isAdmitted;
   }
 
-  /**
-   * Calls `step` until it returns false, it overruns, or the slice is over. Termination skips `finally` blocks, and can happen at
-   * any statement. The steps share one guard, because a guard costs as much as dozens of small commands.
-   */
+  /** Calls `step` until it returns false, it overruns, or the slice is over. A step that has overrun may end by throwing. */
   run(limit: SliceLimit, step: (stopwatch: Stopwatch) => boolean): Overrun | null {
     const start = this.#clock.now();
     const { stopwatch } = this.#clock;
     try {
-      if (stopwatch === undefined && Number.isFinite(limit.ms)) return this.#runLimited(start, limit, step);
+      if (stopwatch === undefined && Number.isFinite(limit.ms)) return this.#runLimited(start, limit.ms, step);
       while (step(stopwatch ?? NO_LIMIT) && this.#clock.now() - start < SLICE_MICROS);
       return null;
     } finally {
@@ -74,38 +65,17 @@ export class TimeSlices {
     }
   }
 
-  #runLimited(
-    start: Micros,
-    { ms, allowTermination, hasCustomCodec }: SliceLimit,
-    step: (stopwatch: Stopwatch) => boolean,
-  ): Overrun | null {
-    const clock = this.#clock;
-    const { errorMs, terminationMs } = deadlinesOf(ms, this.#options);
-    const stopwatch = new SliceStopwatch(clock, ms, allowTermination ? start + errorMs * 1000 : Number.POSITIVE_INFINITY);
-    const steps = (): void => {
-      try {
-        for (let now = start; now - start < SLICE_MICROS; now = clock.now()) {
-          stopwatch.restart(now);
-          if (!step(stopwatch)) return;
-        }
-      } catch (error) {
-        if (stopwatch.overrun === null) throw error;
+  #runLimited(start: Micros, limitMs: number, step: (stopwatch: Stopwatch) => boolean): Overrun | null {
+    const stopwatch = new SliceStopwatch(this.#clock, limitMs);
+    try {
+      for (let now = start; now - start < SLICE_MICROS && stopwatch.overrun === null; now = this.#clock.now()) {
+        stopwatch.restart(now);
+        if (!step(stopwatch)) break;
       }
-    };
-    if (!allowTermination || clock.runWithin === undefined) steps();
-    else if (!clock.runWithin(terminationMs, steps)) {
-      if (stopwatch.isInFunction || hasCustomCodec === true) this.#reportDamage(terminationMs);
-      if (!stopwatch.isInFunction) return stopwatch.overrun ?? { kind: "interrupted", limitMs: ms };
-      stopwatch.isInFunction = false;
-      return { kind: "terminated", limitMs: ms };
+    } catch (error) {
+      if (stopwatch.overrun === null) throw error;
     }
     return stopwatch.overrun;
-  }
-
-  #reportDamage(terminationMs: number): void {
-    if (this.damage !== null) return;
-    this.damage = `state machine code was terminated after ${terminationMs} ms, which may have left libraries and streams in this process in an inconsistent state: restart member ${this.#options.id}. To block the process instead, pass allowTermination: false to defineMachine`;
-    this.#clock.alert?.(this.damage);
   }
 
   #charge(time: Micros): void {
@@ -132,19 +102,9 @@ export class TimeSlices {
   }
 }
 
-/**
- * When a slice's function gets an error even though it was paused, and when it is terminated. The last heartbeat may have been sent
- * one and a half intervals before the slice. With a high limit, even the last step of a slice must get its error first.
- */
-function deadlinesOf(limitMs: number, { electionTimeoutMs, heartbeatIntervalMs }: Timing) {
-  const earliestMs = limitMs + SLICE_MICROS / 1000;
-  const terminationMs = Math.ceil(Math.max(electionTimeoutMs - 2 * heartbeatIntervalMs, 1.25 * earliestMs));
-  return { errorMs: terminationMs - (terminationMs - earliestMs) / 3, terminationMs };
-}
-
 /** The default is half of the election timeout. A single member has no default, because it cannot lose an election. */
 export function sliceLimitOf(limit: TimeLimit, raft: Raft | undefined, options: Timing): SliceLimit {
   const isAlone = raft?.configuration.members.length === 1;
   const ms = limit.ms ?? (isAlone ? Number.POSITIVE_INFINITY : Math.ceil(options.electionTimeoutMs / 2));
-  return { ms, allowTermination: limit.allowTermination ?? true, hasCustomCodec: limit.hasCustomCodec === true };
+  return { ms };
 }

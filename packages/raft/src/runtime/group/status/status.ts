@@ -42,7 +42,6 @@ export function statusOf(group: StatusSource): NodeStatus {
   const leader = group.running?.execution?.leader;
   const machineWarnings = [...(executor !== null && isCaughtUp(group) ? executor.warnings() : []), ...(leader?.warnings() ?? [])];
   const recovering = raft === null ? null : recoveringIn(raft);
-  const { damage } = group.hostProcess.slices;
   const divergences = group.running?.divergence.divergences ?? [];
   return {
     id: options.id,
@@ -80,7 +79,7 @@ export function statusOf(group: StatusSource): NodeStatus {
       ...divergences.map(describeDivergence),
       ...machineWarnings,
       ...group.proposals.meters.warnings(group.clock.now()),
-      ...[damage, group.hostProcess.heap.warning, group.hostProcess.cpu.warning].filter((each) => each !== null),
+      ...[group.hostProcess.heap.warning, group.hostProcess.cpu.warning].filter((each) => each !== null),
       ...members.flatMap(({ obstacle }) => obstacle ?? []),
       ...group.hostWarnings,
       ...obstacles,

@@ -59,9 +59,6 @@ export class LeaderBalancer {
   }
 
   #review(group: Group): void {
-    // Terminating user code at its time limit may have damaged this process (group/shared/time-slices.ts). It then gives its
-    // groups away, and must not get them back.
-    if (this.#process.slices.damage !== null) return group.running?.greetings.declineLeadership();
     if (this.#mustMove(group)) return;
     const target = this.#targetOf(group);
     if (target === undefined || this.#backoff.applies(this.#groupBackoffs.get(group), target)) return;
