@@ -4,7 +4,6 @@
  * ```ts
  * const counter = defineMachine({
  *   version: 1,
- *   strict: true,
  *   initial: { count: 0 },
  *   commands: { add: (state, by: number) => (state.count += by) },
  * });

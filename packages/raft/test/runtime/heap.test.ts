@@ -161,7 +161,7 @@ test("a local backup waits for the restore", () => {
 });
 
 test("a watch outlasts a restore during which its reads time out", async () => {
-  const machine = defineMachine({ version: 1, initial: {}, commands: { noop() {} } })();
+  const machine = { read: (query: () => unknown) => query() };
   let [timeouts, runs] = [0, 0];
   const read = async (query: (machine: unknown) => unknown, { consistency }: ReadOptions): Promise<unknown> => {
     if (consistency === "stale" && ++timeouts <= 3) throw readTimedOut(null);

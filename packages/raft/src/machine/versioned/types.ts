@@ -19,7 +19,7 @@ export type CommandArguments<Command> = Command extends (state: never, ...args: 
 
 /** The options of `defineMachine` for migrations, timers and events. */
 export interface VersioningOptions<State, Events> {
-  /** @deprecated Has no effect. */
+  /** @internal Has no effect. Programs for release 0.13.0 pass it. */
   readonly strict?: true | undefined;
   /**
    * Functions that change the state's shape, keyed by the version that they produce. Each runs once, on the leader, when every member

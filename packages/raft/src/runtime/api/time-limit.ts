@@ -6,7 +6,7 @@ export interface TimeLimit {
   readonly ms: number | undefined;
 }
 
-/** A piece of work has exceeded its limit. */
+/** @internal A piece of work has exceeded its limit. */
 export interface Overrun {
   readonly limitMs: number;
 }
