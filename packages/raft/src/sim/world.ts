@@ -423,7 +423,7 @@ export class World<Machine extends StateMachine, State> {
     let grown = false;
     const probe = (): void => {
       grown ||= this.#growCore();
-      this.#rollout.upgradeOutdated();
+      this.#rollout.upgradeStuck();
       done = isDone();
       if (!done) this.#scheduler.schedule(PROBE_MICROS, probe);
     };

@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { acknowledged, hears, settle, startLeader } from "./one-core.js";
 
 /** `b` has the whole log. The last entry is in flight to `c`, which has the higher rank. */
-function leading() {
+function leading(last = "") {
   const raft = startLeader({
     options: { maxInflightMessages: 1 },
-    preference: { priority: () => undefined, rank: (id) => Number(id === "c") },
+    preference: { priority: () => undefined, leadsLast: (id) => id === last, rank: (id) => Number(id === "c") },
   });
   const commit = (): void => {
     raft.propose(0, [Uint8Array.of(1)]);
@@ -24,6 +24,12 @@ test("entries in flight do not count against a voter", () => {
 test("priority counts before rank", () => {
   const { raft } = leading();
   raft.peerLog(0, "b", raft.lastLogIndex, false, 2);
+  expect(raft.transferLeadership(0, null)).toEqual({ target: "b" });
+});
+
+test("a voter that should lead last comes after one with a lower priority", () => {
+  const { raft } = leading("c");
+  raft.peerLog(0, "c", 0, false, 2);
   expect(raft.transferLeadership(0, null)).toEqual({ target: "b" });
 });
 

@@ -11,6 +11,7 @@ import { isVoter } from "../membership/quorum.js";
 import { boundByLease, campaignsFrom } from "../reads/lease.js";
 import { configurationOf, emit, type RaftState } from "../state.js";
 import type { MemberId, Micros } from "../types.js";
+import { deferral } from "./role.js";
 
 /** The connection to this member was lost, and reconnecting was refused. */
 export function peerRefused(state: RaftState, id: MemberId): void {
@@ -51,5 +52,5 @@ function campaignEarly(state: RaftState, from: Micros): void {
   if (state.options.priority === 0 || !isVoter(configurationOf(state), state.id)) return;
   // The delay is random, so that one candidate usually wins before the next one starts.
   const wait = Math.floor((state.random() / 2 ** 32) * state.options.heartbeatIntervalMicros);
-  state.electionDeadline = Math.min(state.electionDeadline, from + wait);
+  state.electionDeadline = Math.min(state.electionDeadline, from + wait + deferral(state, state.options.heartbeatIntervalMicros));
 }

@@ -2,7 +2,7 @@
 import { invariant } from "../invariants.js";
 import { failReads } from "../reads/read-index.js";
 import { emit, type RaftState } from "../state.js";
-import type { MemberId, Role, Term } from "../types.js";
+import type { MemberId, Micros, Role, Term } from "../types.js";
 import { noteLeaderLost } from "./slow-leader.js";
 import { announceStepDown } from "./step-down-notice.js";
 import { endTransfer } from "./transfer.js";
@@ -29,9 +29,15 @@ export function resetElectionTimer(state: RaftState): void {
   state.wokenByLoss = false;
   // The leader is known to have failed, so retry quickly after a split vote.
   if (leaderGone !== null && state.now < leaderGone.until && priority > 0)
-    state.electionDeadline = Math.max(state.now, leaderGone.from) + short + Math.floor(chance * 2 * short);
-  else state.electionDeadline = state.now + backoff * (base + Math.floor(chance * base));
+    state.electionDeadline =
+      Math.max(state.now, leaderGone.from) + short + Math.floor(chance * 2 * short) + deferral(state, 2 * short);
+  else state.electionDeadline = state.now + backoff * (base + Math.floor(chance * base) + deferral(state, base));
   if (priority === 0) state.electionDeadline += backoff * LAST_RESORT_TIMEOUTS * base;
+}
+
+/** A server that should lead last campaigns after the others, whose random waits differ by less than `spread`. */
+export function deferral({ preference, id }: RaftState, spread: Micros): Micros {
+  return preference?.leadsLast(id) === true ? spread : 0;
 }
 
 /** Wakes a quiescent follower (quiescence.ts), and restarts its election timer as if it had just heard from the leader. */

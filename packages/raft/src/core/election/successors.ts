@@ -10,13 +10,15 @@ export interface Preference {
   priority(id: MemberId): number | undefined;
   /** Breaks ties between equal priorities. Groups that rank their voters differently choose different leaders. */
   rank(id: MemberId): number;
+  /** Whether the member, which may be this server, should lead only if no other can. */
+  leadsLast(id: MemberId): boolean;
 }
 
 export interface Successor {
   readonly id: MemberId;
   readonly matchIndex: Index;
   readonly isCaughtUp: boolean;
-  /** Whether it comes before the leader itself, by priority and rank. */
+  /** Whether it comes before the leader itself, by the driver's preference, priority and rank. */
   readonly isPreferred: boolean;
 }
 
@@ -45,7 +47,11 @@ function isEligible(state: RaftState, progress: Progress): boolean {
 /** Positive if `a` is the better leader. */
 function compare(state: RaftState, a: MemberId, b: MemberId): number {
   const { preference } = state;
-  return priorityOf(state, a) - priorityOf(state, b) || (preference === null ? 0 : preference.rank(a) - preference.rank(b));
+  const byPriority = priorityOf(state, a) - priorityOf(state, b);
+  if (preference === null) return byPriority;
+  return (
+    Number(preference.leadsLast(b)) - Number(preference.leadsLast(a)) || byPriority || preference.rank(a) - preference.rank(b)
+  );
 }
 
 function priorityOf(state: RaftState, id: MemberId): number {

@@ -10,6 +10,7 @@ import { setMaxListeners } from "node:events";
 import { isRecord } from "../../core/option-names.js";
 import { detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
+import { pendingMigration } from "../../runtime/api/executor.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { MAX_RETRY_DELAY_MS, readMachineOptions } from "../../runtime/api/machine-options.js";
 import { DAY_MS, URGENT_CALLER } from "../../runtime/api/node-call-options.js";
@@ -141,8 +142,8 @@ export class EventDelivery implements EventHandling {
     if (role !== "leader" || (this.#term === null && machine?.events === 0)) return;
     // A new leader first applies the acknowledgements that its predecessor logged, to avoid needless duplicates.
     const consistency = this.#term === null ? "linearizable" : "stale";
-    const events = await this.#node.read((applied) => (applied as unknown as Applied).events, { consistency });
-    if (this.#state !== "open") return;
+    const events = await this.#node.read((applied) => eventsOf(applied as unknown as Applied), { consistency });
+    if (events === null || this.#state !== "open") return;
     this.#events = events;
     this.#term ??= newTerm(currentTerm, this.#handlers.size);
     void this.#dispatch();
@@ -350,4 +351,9 @@ function warnOfFailures(handlers: ReadonlyMap<string, EventHandler>, warn: (mess
       handlers.has(name) ? name : null,
       `the event ${name} (${key}) will be retried, because its handler failed: ${describeFailure(error)}`,
     );
+}
+
+/** Null on a member that is ahead, because its handlers were written for the events as the migration leaves them. */
+function eventsOf(applied: Applied): Backlog | null {
+  return pendingMigration(applied) === null ? applied.events : null;
 }

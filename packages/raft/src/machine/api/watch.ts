@@ -208,6 +208,15 @@ export function watchMachine<Result>(
   return results(node, read, options);
 }
 
+const UNMIGRATED = Symbol("unmigrated");
+
+/** A watch has no deadline, so it waits for a migration for as long as that takes. */
+function ifUnmigrated(error: unknown): typeof UNMIGRATED {
+  if (error instanceof RaftError && (error.reason === "migrationPending" || error.reason === "migrationFailed"))
+    return UNMIGRATED;
+  throw error;
+}
+
 async function* results<Result>(
   node: WatchedNode,
   read: (isFirst: boolean, options: ReadOptions) => Promise<Result>,
@@ -219,10 +228,10 @@ async function* results<Result>(
     // The first read is linearizable. Local reads suffice afterwards, because a member's state never goes back.
     for (let last: { readonly listed: unknown } | null = null; !isAborted(); ) {
       const seen = feed.count;
-      const result: Result = await read(last === null, { ...(signal && { signal }) });
+      const result: Result | typeof UNMIGRATED = await read(last === null, { ...(signal && { signal }) }).catch(ifUnmigrated);
       if (isAborted()) return;
       const listed = inOrder(result);
-      if (last === null || !isDeepStrictEqual(listed, last.listed)) {
+      if (result !== UNMIGRATED && (last === null || !isDeepStrictEqual(listed, last.listed))) {
         last = { listed };
         yield result;
       }

@@ -71,11 +71,11 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
   constructor(definition: MachineDefinition<State, Commands, Events>, { now, maxEntryBytes, snapshot, migrate }: Start) {
     const machine = instanceOf(definition);
     for (const [index, chunk] of snapshot.entries()) machine.restore(chunk, index === snapshot.length - 1);
-    const { version, allowed } = machine.code;
+    const { version } = machine.code;
     if (machine.header.version > version)
       throw invalid(`cannot deploy version ${version}, because the state has been migrated to version ${machine.header.version}`);
-    // A migration waits for every member to allow it. Announcing the state's own version therefore holds it back.
-    const code = { version, allowed: migrate ? allowed : machine.header.version, entryFormat: 2 };
+    if (!migrate) machine.code = { version, allowed: machine.header.version };
+    const code = { ...machine.code, entryFormat: 2 };
     this.#machine = machine;
     this.#now = now;
     this.#maxEntryBytes = maxEntryBytes;

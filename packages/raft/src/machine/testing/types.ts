@@ -12,7 +12,7 @@ export interface TestMachineOptions {
 
 /** Options of `deploy`. */
 export interface DeployOptions {
-  /** With false, the new code runs on the old state, as it does until the last member is upgraded. Default true. */
+  /** With false, the new code runs on the old state, as it does with `holdAtVersion`. Default true. */
   readonly migrate?: boolean | undefined;
 }
 

@@ -4,9 +4,10 @@
  * - A command is a marker byte, the length of the name in one byte, the name in UTF-8, and the encoded array of arguments.
  * - A result is a type byte and a body. The body is empty for undefined, the encoded `{ result }`, the encoded
  *   `{ message, details }` of a Rejection, or the UTF-8 message of a CommandError. A versioned machine can also refuse a command
- *   without running it. The body is then the code of a RaftError, a space and its message.
+ *   without running it. The body is then the code or reason of a RaftError, a space and its message.
  */
-import { RaftError } from "../../runtime/api/errors.js";
+import { RaftError, type RaftErrorCode } from "../../runtime/api/errors.js";
+import { migrationFailed } from "../../runtime/api/executor.js";
 import type { MachineCodec } from "./codec.js";
 import { CommandError, Rejection } from "./errors.js";
 import { decode, encodeChecked } from "./round-trip.js";
@@ -59,7 +60,7 @@ export function isFailure(result: Uint8Array): boolean {
   return result[0] === FAILURE;
 }
 
-export type RefusalCode = "notLeader" | "overloaded" | "outdated";
+export type RefusalCode = "notLeader" | "overloaded" | "outdated" | "migrationFailed";
 
 export function encodeRefusal(code: RefusalCode, message: string): Uint8Array {
   return joined(REFUSAL, encoder.encode(`${code} ${message}`));
@@ -69,8 +70,9 @@ export function encodeRefusal(code: RefusalCode, message: string): Uint8Array {
 export function decodeRefusal(bytes: Uint8Array): RaftError | null {
   if (bytes[0] !== REFUSAL) return null;
   const [code, ...words] = decodeText(bytes.slice(1)).split(" ");
+  if (code === "migrationFailed") return migrationFailed(words.join(" "));
   const retry = code === "outdated" ? "elsewhere" : "now";
-  return new RaftError(code as RefusalCode, words.join(" "), { outcome: "not-executed", retry });
+  return new RaftError(code as RaftErrorCode, words.join(" "), { outcome: "not-executed", retry });
 }
 
 /** Returns the command's result, or throws its Rejection, CommandError or RaftError. */

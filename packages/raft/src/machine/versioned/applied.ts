@@ -1,10 +1,11 @@
 /** The applied state of a versioned machine, as the leader's work sees it. */
+import type { Executor } from "../../runtime/api/executor.js";
 import type { StateTree } from "../values/state-tree.js";
 import type { Backlog } from "./backlog.js";
 import type { VersionedDefinition } from "./definition.js";
 import type { Header } from "./snapshot.js";
 
-export interface Applied {
+export interface Applied extends Pick<Executor, "code" | "nextMigration" | "refusal"> {
   readonly definition: VersionedDefinition;
   readonly header: Readonly<Header>;
   readonly tree: StateTree;
@@ -16,5 +17,4 @@ export interface Applied {
   readonly isPristine: boolean;
   /** True if some parts of a migrated state have been applied, but not the last. */
   readonly isPartlyMigrated: boolean;
-  readonly refusal: string | null;
 }

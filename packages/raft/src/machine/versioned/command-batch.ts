@@ -6,7 +6,7 @@ import type { CodeVersion, LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { describeOverrun, NO_LIMIT, type Overrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
-import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
+import { AFTER_ITS_CALL, callWithDrafts, type Outcome } from "../drafts/call.js";
 import type { DraftChange } from "../drafts/draft.js";
 import type { DraftScope } from "../drafts/scope.js";
 import { StoredTree } from "../drafts/stored-tree.js";
@@ -35,6 +35,7 @@ import {
   type Step,
 } from "./entries.js";
 import { describeFailure } from "./location.js";
+import { countTraces, describeMissing } from "./missing-keys.js";
 import { describeOversize } from "./oversize.js";
 import type { Pipeline } from "./pipeline.js";
 import { BacklogFull, type Scope } from "./staged-backlog.js";
@@ -78,6 +79,8 @@ export class CommandBatch {
   readonly #overruns: string[] = [];
   /** Whether every member can apply moves. Otherwise, an element that moves is logged as a copy. */
   readonly #mayMove: boolean;
+  /** The keys of `initial` that the state lacks. */
+  readonly #missing: readonly (readonly string[])[];
 
   constructor(applied: Applied, pipeline: Pipeline, context: LeaderContext, arena: PayloadArena, listener: BatchListener) {
     this.#applied = applied;
@@ -85,6 +88,7 @@ export class CommandBatch {
     this.#arena = arena;
     this.#listener = listener;
     this.#pipeline = pipeline;
+    this.#missing = applied.definition.initialKeys.missingFrom(applied.tree.root);
     this.#mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
   }
 
@@ -185,7 +189,8 @@ export class CommandBatch {
     };
   }
 
-  #call(work: Work, before: readonly Step[], failed: (reason: string) => Failure): Uint8Array | Failure {
+  /** With `fills`, the state first gets the keys of `initial` that it lacks. */
+  #attempt(work: Work, before: readonly Step[], fills = false): { readonly outcome: Outcome<unknown>; readonly scope: Scope } {
     const { definition, tree } = this.#applied;
     const { overlays, staged } = this.#pipeline;
     const stopwatch = this.#stopwatch;
@@ -198,9 +203,17 @@ export class CommandBatch {
     } as const;
     let scope!: Scope;
     const outcome = callWithDrafts(tree.draftBase, options, (state) => {
+      if (fills) definition.initialKeys.fill(state);
       scope = staged.scope(before);
       return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch);
     });
+    return { outcome, scope };
+  }
+
+  #call(work: Work, before: readonly Step[], failed: (reason: string) => Failure): Uint8Array | Failure {
+    const { definition } = this.#applied;
+    const stopwatch = this.#stopwatch;
+    const { outcome, scope } = this.#attempt(work, before);
     const named = (entry: Uint8Array | Failure): Uint8Array | Failure =>
       entry instanceof Uint8Array ? entry : failed(entry.message);
     try {
@@ -220,12 +233,27 @@ export class CommandBatch {
     }
   }
 
-  #succeeded({ title, name }: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Uint8Array | Failure {
+  #succeeded(work: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Uint8Array | Failure {
+    const { title, name } = work;
     if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
     const changes = drafts.changes();
     const alias = StoredTree.check(drafts);
     if (alias !== null) this.#listener.warned(title, `after ${title}, ${alias}`);
-    return this.#entry(name, encodeResult(this.#applied.definition.codec, result), changes, steps);
+    const encoded = encodeResult(this.#applied.definition.codec, result);
+    if (this.#missing.length > 0) this.#checkMissingKeys(work, countTraces(changes, result));
+    return this.#entry(name, encoded, changes, steps);
+  }
+
+  /** NaN can be intended. It is not if no argument explains it, and it disappears when the command runs with the missing keys. */
+  #checkMissingKeys(work: Work, traces: number): void {
+    if (traces === 0 || countTraces([], work.args()) > 0) return;
+    const { outcome } = this.#attempt(work, [], true);
+    try {
+      if (!outcome.ok || countTraces(outcome.drafts.changes(), outcome.result) < traces)
+        throw new InvalidValue(`it computed with undefined, because ${describeMissing(this.#missing)}`);
+    } finally {
+      outcome.drafts.close(AFTER_ITS_CALL);
+    }
   }
 
   /** Encodes effects and, if they fit in an entry, makes them visible to later commands. */

@@ -5,6 +5,7 @@ import type { MachineCodec } from "../values/codec.js";
 import { encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
 import type { Item } from "./backlog.js";
 import type { BacklogName } from "./entries.js";
+import { InitialKeys } from "./missing-keys.js";
 import type { Versioning } from "./options.js";
 import { pendingEvent, pendingTimer } from "./pending.js";
 import type { RepairContext } from "./types.js";
@@ -38,6 +39,7 @@ const MAX_DELAY_MS = 3_155_760_000_000;
 export class VersionedDefinition {
   readonly versioning: Versioning;
   readonly initial: Uint8Array;
+  readonly initialKeys: InitialKeys;
   readonly codec: MachineCodec;
   readonly commands: ReadonlyMap<string, Handler>;
   /** The `this` of migrations and repairs. */
@@ -55,6 +57,7 @@ export class VersionedDefinition {
   ) {
     this.versioning = versioning;
     this.initial = initial;
+    this.initialKeys = new InitialKeys(codec, initial);
     this.codec = codec;
     // The commands are own properties, so a command named like a method of the context hides that method.
     const self: unknown = Object.create(this.#context(), Object.getOwnPropertyDescriptors(Object.fromEntries(functions)));

@@ -5,7 +5,7 @@
  * entry that set it is applied, and timers with later deadlines wait for it.
  */
 import { invariant } from "../../core/invariants.js";
-import type { Batch, LeaderContext, MachineLeader } from "../../runtime/api/executor.js";
+import { type Batch, type LeaderContext, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
 import type { DraftChange } from "../drafts/draft.js";
@@ -19,6 +19,7 @@ import { encodeAcknowledgement, PART_HEADER_BYTES, type Part, type Step } from "
 import { describeFailure } from "./location.js";
 import { type Migrated, runMigration, stateChunks } from "./migration.js";
 import { HeapShortage, MigrationBudget } from "./migration-budget.js";
+import { describeMissing } from "./missing-keys.js";
 import type { Migration } from "./options.js";
 import { Pipeline } from "./pipeline.js";
 import { cut, stepRecords } from "./snapshot.js";
@@ -70,6 +71,7 @@ export class Leader implements MachineLeader {
     if (!isAhead) this.#endPipeline();
     if (this.#applied.refusal !== null) return Number.POSITIVE_INFINITY;
     if (this.#rewrite !== null || this.#mayChangeVersion() || this.#applied.isPartlyMigrated) return 0;
+    if (pendingMigration(this.#applied) !== null) return Number.POSITIVE_INFINITY;
     const now = Date.now();
     const next = this.#timers.refresh(now);
     return next <= now && next > this.#firstUnappliedDeadline() ? Number.POSITIVE_INFINITY : next - now;
@@ -121,15 +123,18 @@ export class Leader implements MachineLeader {
       return { own: [], commands: "execute", execute: (command) => batch.fail(command, failure), ...common };
     }
     // Any other entry makes the members discard the parts of an abandoned migration, and stop reporting it.
-    if (this.#applied.isPartlyMigrated)
-      return { own: [execute(encodeAcknowledgement([]))], commands: "execute", execute, ...common };
+    const own = this.#applied.isPartlyMigrated ? [execute(encodeAcknowledgement([]))] : [];
+    const failure = pendingMigration(this.#applied) === null ? null : this.#versionFailure;
+    if (failure !== null)
+      return { own, commands: "execute", execute: (command) => batch.refuse(command, "migrationFailed", failure), ...common };
+    if (own.length > 0) return { own, commands: "execute", execute, ...common };
     this.#pipeline = pipeline;
     return { own: this.#fireTimers(batch), commands: "execute", execute, ...common };
   }
 
   // ---- Versions ----
 
-  /** A migration starts only when every member can use its result, so that no running member is left behind. */
+  /** The members that do not allow the next version. */
   waitingFor(): readonly string[] {
     const { header, definition } = this.#applied;
     if (header.version >= definition.versioning.version) return [];
@@ -139,14 +144,27 @@ export class Leader implements MachineLeader {
     return this.#context.members().flatMap(({ name, code }) => (isReady(code?.allowed) ? [] : [name]));
   }
 
+  versionFailure(): string | null {
+    return this.#versionFailure;
+  }
+
+  /** A version without a migration blocks no command, so it can wait for every member, and leaves none behind. */
   #mayChangeVersion(): boolean {
-    const { header, definition } = this.#applied;
-    return header.version < definition.versioning.allowed && this.#versionFailure === null && this.waitingFor().length === 0;
+    const { header, code } = this.#applied;
+    if (header.version >= code.allowed || this.#versionFailure !== null) return false;
+    return (header.version > 0 && pendingMigration(this.#applied) !== null) || this.waitingFor().length === 0;
+  }
+
+  /** The versions before a migration are skipped, so that its failure leaves the state's version unchanged. */
+  get #nextVersion(): number {
+    const { header, definition, isPristine } = this.#applied;
+    if (header.version === 0) return isPristine ? definition.versioning.initialVersion : 1;
+    return pendingMigration(this.#applied) ?? header.version + 1;
   }
 
   *#changeVersion(batch: CommandBatch): Generator<Uint8Array | null, void> {
-    const { header, definition, isPristine } = this.#applied;
-    const version = isPristine ? definition.versioning.initialVersion : header.version + 1;
+    const { isPristine } = this.#applied;
+    const version = this.#nextVersion;
     if (this.#rewrite === null && isPristine) this.#warnOfOlderMembers(version);
     if (this.#rewrite === null && !isPristine && this.#context.migrations?.tryStart(version) === false)
       return this.#fail(version, INTERRUPTED);
@@ -187,7 +205,7 @@ export class Leader implements MachineLeader {
 
   *#rewriteWithinHeap(batch: CommandBatch, version: number): Rewrite {
     const { definition, isPristine } = this.#applied;
-    // An abandoned migration lets commands resume on the old state. A new cluster has none, so giving up would gain nothing.
+    // An abandoned migration leaves the old state for a rollback. A new cluster has none, so giving up would gain nothing.
     const budget = new MigrationBudget(definition.codec, () => (isPristine ? null : (this.#context.readHeap?.() ?? null)));
     for (const step of this.#rewriteState(batch, version, budget)) {
       yield step;
@@ -229,17 +247,11 @@ export class Leader implements MachineLeader {
   *#rewriteState(batch: CommandBatch, version: number, budget: MigrationBudget): Rewrite {
     const { header, isPristine } = this.#applied;
     const purpose = header.version > 0 ? "migration" : isPristine ? "initial state" : "conversion";
-    // This is determined at the start, when every member has announced its code.
-    const older = this.#context.members().flatMap(({ name, code }) => ((code?.entryFormat ?? 1) < 2 ? [name] : []));
     const { tree, changes, steps } =
       purpose === "migration"
         ? yield* this.#migrate(batch, version, budget)
         : { tree: this.#applied.tree, changes: null, steps: [] };
     if (changes !== null) yield { changes, steps };
-    if (steps.length > 0 && older.length > 0)
-      throw new InvalidValue(
-        `a large migration can change timers and events only after Quorate is upgraded on ${older.join(", ")}`,
-      );
     const onCopied = yield* budget.plan(tree, "decoded");
     let isFirst = true;
     let previous: Uint8Array | null = null;
@@ -327,11 +339,12 @@ export class Leader implements MachineLeader {
     this.#warnings.report(name !== undefined && this.#applied.definition.commands.has(name) ? name : null, message);
   }
 
-  /** A command usually fails during a deploy because it expects a field that the state does not have yet. */
+  /** A command usually fails after a deploy because it expects a field that the state does not have. */
   #hint(): string {
-    const { header, definition } = this.#applied;
-    if (header.version >= definition.versioning.version) return "";
-    const why = this.#versionFailure === null ? `is waiting for ${this.waitingFor().join(", ")}` : "has failed";
-    return `. The state still has version ${header.version}, because the next migration ${why}`;
+    const { header, definition, tree } = this.#applied;
+    if (header.version < definition.versioning.version)
+      return `. The state still has version ${header.version}, because the next version is waiting for ${this.waitingFor().join(", ")}`;
+    const missing = definition.initialKeys.missingFrom(tree.root);
+    return missing.length === 0 ? "" : `. Note that ${describeMissing(missing)}`;
   }
 }

@@ -4,7 +4,14 @@
  */
 import { decoding } from "../../core/bytes.js";
 import { withChecksums } from "../../runtime/api/checksums.js";
-import { EXECUTOR, type Executor, type LeaderContext, type MachineLeader } from "../../runtime/api/executor.js";
+import {
+  EXECUTOR,
+  type Executor,
+  type LeaderContext,
+  type MachineLeader,
+  migrationPending,
+  pendingMigration,
+} from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
 import type { CommittedEntry, Results } from "../../runtime/api/state-machine.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
@@ -19,6 +26,7 @@ import { decodeRefusal, encodeFailure, encodeRefusal, isFailure, splitCommand } 
 import { decode } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
 import { checkShape, InvalidValue, isPromise } from "../values/values.js";
+import { keysAddedTo, without } from "./added-keys.js";
 import type { Applied } from "./applied.js";
 import { Backlog } from "./backlog.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
@@ -54,7 +62,10 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   header: Header = { version: 0, stamp: 0, convertedAt: 0 };
   timers = new Backlog();
   events = new Backlog();
+  /** A test machine lowers `allowed`, to hold a migration back. */
+  code: Executor["code"];
   discarded = 0;
+  refusedReads = 0;
   isPristine = true;
   #incoming: IncomingState | null = null;
   /** Null before the first chunk of a snapshot. The chunks of a classic one are decoded together. */
@@ -63,11 +74,13 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   constructor(definition: VersionedDefinition) {
     this.definition = definition;
     this.codec = definition.codec;
+    this.code = { version: definition.versioning.version, allowed: definition.versioning.allowed };
     this.tree = new StateTree(decode(definition.codec, definition.initial) as object, true);
   }
 
   get state(): State {
-    return this.tree.root as State;
+    const root = this.tree.root as State;
+    return pendingMigration(this) === null ? root : without(root, this.#addedKeys(), this.#refuseRead);
   }
 
   /** Replaying the commands from before a conversion would run today's code on them. */
@@ -180,8 +193,32 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   // ---- Reading ----
 
   read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch): Result {
-    return runQuery(this.codec, this.tree, query as (state: object) => Result, stopwatch);
+    const run = (each: (state: State) => Result): Result =>
+      runQuery(this.codec, this.tree, each as (state: object) => Result, stopwatch);
+    if (pendingMigration(this) === null) return run(query);
+    const [keys, refusedBefore] = [this.#addedKeys(), this.refusedReads];
+    try {
+      const result = run((state) => query(without(state, keys, this.#refuseRead)));
+      if (this.refusedReads === refusedBefore) return result;
+    } catch (error) {
+      // `structuredClone(state)` rejects the view without touching it.
+      const hasCloned = error instanceof DOMException && error.name === "DataCloneError";
+      if (this.refusedReads === refusedBefore && !hasCloned) throw error;
+    }
+    return this.#refuseRead();
   }
+
+  /** The keys that reads must not touch before the pending migrations have run. Throws if nothing may be read until then. */
+  #addedKeys(): ReadonlySet<PropertyKey> {
+    const isPending = (version: number): boolean => version > this.header.version && version <= this.code.allowed;
+    const pending = [...this.definition.versioning.migrations].flatMap(([version, each]) => (isPending(version) ? [each] : []));
+    return keysAddedTo(this.tree.root, pending) ?? this.#refuseRead();
+  }
+
+  readonly #refuseRead = (): never => {
+    this.refusedReads += 1;
+    throw migrationPending(this.nextMigration);
+  };
 
   // ---- Snapshots ----
 
@@ -236,9 +273,12 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     return this;
   }
 
-  get code(): Executor["code"] {
-    const { version, allowed } = this.definition.versioning;
-    return { version, allowed };
+  get nextMigration(): number {
+    if (this.isPristine) return Number.POSITIVE_INFINITY;
+    const { version, migrations } = this.definition.versioning;
+    let next = this.header.version + 1;
+    while (next <= version && !migrations.has(next)) next += 1;
+    return next;
   }
 
   get refusal(): string | null {
@@ -254,7 +294,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
       stateVersion: header.version,
       timers: timers.items.size,
       events: events.items.size,
-      ...(this.isPartlyMigrated && { migratingTo: header.version + 1 }),
+      ...(this.isPartlyMigrated && { migratingTo: pendingMigration(this) ?? header.version + 1 }),
     };
   }
 

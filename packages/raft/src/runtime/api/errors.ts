@@ -56,7 +56,7 @@ export type RaftErrorCode =
    * stored results are gone and a retry could execute a command twice.
    */
   | "sessionExpired"
-  /** The state has been migrated to a newer version than this member's definition has. Deploy the newer version. */
+  /** The member's definition does not match the state's version. Without a `reason`, the state is newer: deploy its version. */
   | "outdated"
   /** An option or argument is invalid. The message gives its name, the valid range and the remedy. */
   | "invalidArgument"

@@ -3,7 +3,7 @@
  * leader, and the log carries the resulting changes instead of the command. group/machine/execution.ts drives it.
  */
 import type { HeapReading } from "../ports.js";
-import type { RaftError } from "./errors.js";
+import { RaftError } from "./errors.js";
 import type { CommittedEntry, Results, StateMachine } from "./state-machine.js";
 import type { Overrun, Stopwatch, TimeLimit } from "./time-limit.js";
 
@@ -57,6 +57,10 @@ export interface Executor {
   readonly code: CodeVersion;
   /** Why this member may neither run commands nor serve reads, or null if it may. */
   readonly refusal: string | null;
+  /** The lowest version above the state's that has a migration, or that this code does not know. Infinity if there is no state yet. */
+  readonly nextMigration: number;
+  /** How many accesses to the state have thrown `migrationPending`. The node compares it, because a query can catch the error. */
+  readonly refusedReads: number;
   /** How long the oldest unhandled event has waited, or 0 if there is none. */
   oldestEventMs?(): number;
   /** The error in a command's result if the leader has refused the command, or null. */
@@ -66,6 +70,20 @@ export interface Executor {
   warnings(): readonly string[];
   /** Starts the leader's work. The node calls it again in each term, and after a batch could not be appended. */
   lead(context: LeaderContext): MachineLeader;
+}
+
+/** The migration that must run before this member's code may use the state, or null. A member that has one is *ahead*. */
+export function pendingMigration({ code, nextMigration }: Pick<Executor, "code" | "nextMigration">): number | null {
+  return nextMigration <= code.allowed ? nextMigration : null;
+}
+
+export function migrationPending(version: number): RaftError {
+  const message = `this member's code needs the migration to version ${version}, which runs once no voter has the older code: finish the deploy, roll it back, or set holdAtVersion`;
+  return new RaftError("outdated", message, { outcome: "not-executed", retry: "elsewhere", reason: "migrationPending" });
+}
+
+export function migrationFailed(message: string): RaftError {
+  return new RaftError("outdated", message, { outcome: "not-executed", retry: "now", reason: "migrationFailed" });
 }
 
 export interface LeaderContext {
@@ -110,9 +128,13 @@ export interface MachineLeader {
   /**
    * Starts a batch. Without `isAhead`, the whole log must be applied. With it, the batch builds on the previous one, all of which
    * must have been appended. Earlier entries may then be applied between its slices.
+   *
+   * If a migration is pending, the batch runs it. The node decides when that may happen (group/machine/succession.ts).
    */
   begin(isAhead?: boolean): Batch;
   waitingFor(): readonly string[];
+  /** Why this leader could not change the state's version, or null. It does not try again. */
+  versionFailure(): string | null;
   /** Why a timer or a migration has failed. No caller receives these errors. */
   failures?(): readonly string[];
   warnings(): readonly string[];

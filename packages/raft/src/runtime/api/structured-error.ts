@@ -36,6 +36,10 @@ export type ErrorReason =
   | "tooFewHosts"
   /** The call cannot use a host that is retiring. */
   | "hostRetiring"
+  /** The member's code was written for a migrated state, and the migration has not run yet. */
+  | "migrationPending"
+  /** The migration that the call needs has failed. Roll back, or deploy a fix. */
+  | "migrationFailed"
   /** Too many commands are still waiting to be committed or applied. */
   | "applyLag"
   /** The cluster is overloaded, and the command was not started because it could not have completed within its timeout. */

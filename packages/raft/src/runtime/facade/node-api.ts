@@ -6,6 +6,7 @@
  * turn. Any other call is detached from its caller here.
  */
 
+import { submitWaitingQuery } from "../group/machine/waiting-reads.js";
 import "../api/dispose-symbols.js";
 import { RaftError } from "../api/errors.js";
 import { invalid, shown } from "../api/given-options.js";
@@ -35,7 +36,6 @@ import {
   type SubmitChange,
   submitChange,
   submitProposal,
-  submitQuery,
   submitTransfer,
 } from "../group/requests.js";
 import { type ClientSession, openClientSession } from "../group/sessions/client-session.js";
@@ -149,7 +149,7 @@ function read<Machine extends StateMachine, T>(
     return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
   let scope: AsyncScope | null = null;
   const submit: Submit<T> = (settle) => {
-    const giveUp = submitQuery(
+    const giveUp = submitWaitingQuery(
       node,
       consistency,
       timeoutMs,

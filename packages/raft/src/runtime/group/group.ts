@@ -221,6 +221,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return this.#lifecycle.phase === "running";
   }
 
+  /** True while the core still runs, but is about to stop. */
+  get isClosing(): boolean {
+    return this.isHostClosing || this.#lifecycle.phase === "handingOver";
+  }
+
   /** True once the core no longer runs. Its role and its leader are then out of date. */
   get hasStopped(): boolean {
     return this.#lifecycle.hasStopped;

@@ -7,7 +7,7 @@
  */
 import type { Index, Micros, Term } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
-import type { Executor } from "../api/executor.js";
+import { type Executor, migrationFailed, migrationPending } from "../api/executor.js";
 import { invalid, invalidValue, shown } from "../api/given-options.js";
 import type { Consistency, MembershipProgress, MembershipResult, NodeStatus, ReadOptions } from "../api/node.js";
 import { CALLER, type Standing, standingOf, TIMEOUT, WHILE_STANDING } from "../api/node-call-options.js";
@@ -255,10 +255,11 @@ function readAndQuery<Machine extends StateMachine, T>(
   settle: Settle<QueryResult<T>>,
   timeLimit: ReadOptions["timeLimit"],
 ): (() => void) | null {
-  let result: QueryResult<T> | null = null;
+  let result: QueryResult<T> | RaftError | null = null;
   const finish: Settle<Machine> = (error, machine) => {
-    const refusal = error ?? refuseIfOutdated(node);
-    settle(refusal, machine === null || refusal !== null ? null : (result ?? { value: query(machine) }));
+    const outcome = error ?? refuseIfOutdated(node) ?? result ?? runQuery(node, query, machine as Machine);
+    if (outcome instanceof RaftError) settle(outcome, null);
+    else settle(null, outcome);
   };
   const limit = timeLimit === undefined ? null : sliceLimitOf(timeLimit, node.running?.raft, node.options);
   if (timeLimit === undefined || limit === null || limit.ms === Number.POSITIVE_INFINITY)
@@ -268,9 +269,28 @@ function readAndQuery<Machine extends StateMachine, T>(
     name: () => timeLimit.name(),
     run(stopwatch) {
       if (node.running !== null && refuseIfOutdated(node) === null)
-        result = { value: query(node.running.runner.machine, stopwatch) };
+        result = runQuery(node, query, node.running.runner.machine, stopwatch);
     },
   });
+}
+
+/** Discards the outcome of a query that has touched what a pending migration may change. */
+function runQuery<Machine extends StateMachine, T>(
+  { executor, running }: RequestTarget<Machine>,
+  query: Query<Machine, T>,
+  machine: Machine,
+  stopwatch?: Stopwatch,
+): QueryResult<T> | RaftError {
+  if (executor === null) return { value: query(machine, stopwatch) };
+  const { refusedReads } = executor;
+  try {
+    const value = query(machine, stopwatch);
+    if (executor.refusedReads === refusedReads) return { value };
+  } catch (error) {
+    if (executor.refusedReads === refusedReads) throw error;
+  }
+  const failure = running?.versions?.migrationFailure ?? null;
+  return failure === null ? migrationPending(executor.nextMigration) : migrationFailed(failure);
 }
 
 const MAX_TRANSFERS = 64;

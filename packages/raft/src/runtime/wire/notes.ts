@@ -26,6 +26,12 @@ export interface Moved {
   readonly address: string;
 }
 
+/** Why the leader could not migrate the state to `version`. */
+export interface MigrationFailure {
+  readonly version: number;
+  readonly message: string;
+}
+
 /** The checksums of consecutive entries within one block. */
 export interface ResultRun {
   readonly first: Index;

@@ -18,7 +18,7 @@ import type { Surroundings } from "../ports/controlled-globals.js";
 import { type StateMachineDisk, type StateMachineDiskTiming, storageOn } from "../ports/state-machine-disk.js";
 import type { Evidence } from "../reports/evidence.js";
 import type { SimulatedProcess } from "../workloads/workload.js";
-import { checkedExecutor } from "./checked-executor.js";
+import { checkedExecutor, isAhead } from "./checked-executor.js";
 import { NUMBER_BYTES, numberOf, OWN_OPERATION } from "./numbering.js";
 
 const EMPTY = new Uint8Array(0);
@@ -166,6 +166,8 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
   }
 
   checkInvariant(name: string, machine: Machine): void {
+    // The other members check the same state.
+    if (isAhead(executorOf(machine))) return;
     const wrong = this.#invariant?.(machine) ?? null;
     if (wrong !== null) this.#complain(`the state of ${name} is wrong: ${wrong}`);
   }

@@ -5,7 +5,7 @@
  * It checks Exactly once (docs/internals/invariants.md): a leader does not run a command that its state already contains, or that
  * its pipeline has already run.
  */
-import type { Batch, Executor, MachineLeader } from "../../runtime/api/executor.js";
+import { type Batch, type Executor, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
 import { type Surroundings, within } from "../ports/controlled-globals.js";
 import { NUMBER_BYTES, numbered, numberOf, OWN_OPERATION } from "./numbering.js";
 
@@ -36,20 +36,27 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
     get refusal() {
       return inner.refusal;
     },
+    get nextMigration() {
+      return inner.nextMigration;
+    },
+    get refusedReads() {
+      return inner.refusedReads;
+    },
     status: () => run(() => inner.status()),
     warnings: () => run(() => inner.warnings()),
     lead(context): MachineLeader {
       const leader = run(() => inner.lead({ ...context, maxEntryBytes: context.maxEntryBytes - NUMBER_BYTES }));
       let pipeline: Computed = { position: 0, executed: new Set() };
       return {
-        idleMs: (isAhead) => run(() => leader.idleMs(isAhead)),
+        idleMs: (runsAhead) => run(() => leader.idleMs(runsAhead)),
         mayRunAhead: () => run(() => leader.mayRunAhead()),
-        begin(isAhead) {
-          if (isAhead !== true) pipeline = { position: owner.position(), executed: new Set() };
-          const batch = run(() => leader.begin(isAhead));
+        begin(runsAhead) {
+          if (runsAhead !== true) pipeline = { position: owner.position(), executed: new Set() };
+          const batch = run(() => leader.begin(runsAhead));
           return checkedBatch(batch, pipeline, owner);
         },
         waitingFor: () => leader.waitingFor(),
+        versionFailure: () => leader.versionFailure(),
         warnings: () => run(() => leader.warnings()),
       };
     },
@@ -59,6 +66,11 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
 /** Whether the state has a later version than the code. It does not rely on `refusal`, which is under test. */
 export function isOutdated(executor: Executor): boolean {
   return executor.status().stateVersion > executor.code.version;
+}
+
+/** Whether the code needs a migration, so that its machine's state cannot be read. */
+export function isAhead(executor: Executor | null | undefined): boolean {
+  return executor != null && pendingMigration(executor) !== null;
 }
 
 function checkedBatch(batch: Batch, pipeline: Computed, owner: ExecutorOwner): Batch {

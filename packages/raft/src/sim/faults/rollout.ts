@@ -2,14 +2,14 @@
  * Deploys a workload's later definitions (`deploys`), as an operator would. The plan says when each node restarts with which
  * definition. After the faults have ended, the deploy is completed one node at a time.
  *
- * It checks Agreed migration (docs/internals/invariants.md): the state reaches a version only after every member has allowed it,
- * and does reach it once they all do.
+ * It checks Agreed migration (docs/internals/invariants.md): the state reaches a version only after a majority has allowed it,
+ * and does reach it once all running members do.
  */
 import type { CodeVersion, Executor } from "../../runtime/api/executor.js";
 import { EXECUTOR } from "../../runtime/api/executor.js";
 import type { StateMachine } from "../../runtime/api/state-machine.js";
 import { hasConverged, membersOf } from "../checks/agreement.js";
-import { isOutdated } from "../checks/checked-executor.js";
+import { isAhead, isOutdated } from "../checks/checked-executor.js";
 import type { Cluster } from "../cluster.js";
 import type { Member } from "../member.js";
 
@@ -49,21 +49,25 @@ export class Rollout<Machine extends StateMachine> {
   /** Checks a migration that a node has applied. Only for runs in which every node is a member from start to end. */
   migrated(version: number): void {
     const { cluster, complain } = this.#options;
-    const unready = cluster.members.find((member) => this.#allowedBy(member) < version);
-    if (unready !== undefined) complain(`the state was migrated to version ${version}, which ${unready.name} has never allowed`);
+    const unready = cluster.members.filter((member) => this.#allowedBy(member) < version).map(({ name }) => name);
+    if (2 * unready.length >= cluster.members.length)
+      complain(`the state was migrated to version ${version}, which ${unready.join(", ")} never allowed`);
   }
 
-  /** Upgrades the nodes that were rolled back after a migration, because they serve no clients. */
-  upgradeOutdated(): void {
+  /**
+   * Upgrades the nodes that serve no clients: those that were rolled back after a migration, and a leader whose migration has failed,
+   * if there is a later definition.
+   */
+  upgradeStuck(): void {
     const { cluster, codes } = this.#options;
     for (const member of cluster.inService) {
-      const executor = executorOn(member);
-      if (executor === null || member.instance?.clock.isPaused === true || !isOutdated(executor)) continue;
+      const [executor, { instance }] = [executorOn(member), member];
+      if (executor === null || instance === null || instance.clock.isPaused) continue;
       const { stateVersion } = executor.status();
-      this.#restart(
-        member,
-        codes.findIndex(({ version }) => version >= stateVersion),
-      );
+      const hasFailed = isAhead(executor) && instance.host.running?.execution?.leader?.versionFailure() != null;
+      const current = codes.findIndex(({ version }) => version >= stateVersion);
+      if (isOutdated(executor)) this.#restart(member, current);
+      else if (hasFailed && instance.deployed + 1 < codes.length) this.#restart(member, instance.deployed + 1);
     }
   }
 
@@ -82,7 +86,7 @@ export class Rollout<Machine extends StateMachine> {
         cluster.members.flatMap(({ instance }) => instance?.host.running?.execution?.leader?.warnings() ?? []);
       waitFor(
         () => [`the migration to version ${allowed}`, ...warnings()].join("; "),
-        () => isSettled() && (this.#haveVersion(allowed) || this.#lacksMember),
+        () => isSettled() && (this.#haveVersion(allowed) || (this.#lacksMember && !this.#members.map(executorOn).some(isAhead))),
       );
     }
   }
@@ -102,7 +106,7 @@ export class Rollout<Machine extends StateMachine> {
       : membersOf(committedConfiguration, inService);
   }
 
-  /** A migration waits for every member, even one that will never return. */
+  /** A version without a migration waits for every member, even one that will never return. */
   get #lacksMember(): boolean {
     const { cluster } = this.#options;
     const leader = cluster.inService.map((member) => cluster.raftOf(member)).find((raft) => raft?.role === "leader");

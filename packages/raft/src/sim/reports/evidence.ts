@@ -3,7 +3,9 @@
  * first differed. The checks compare only checksums, so this runs only when a failing plan is replayed to explain it.
  */
 import type { Index, Micros } from "../../core/types.js";
+import { executorOf } from "../../runtime/api/executor.js";
 import type { StateMachine } from "../../runtime/api/state-machine.js";
+import { isAhead } from "../checks/checked-executor.js";
 import { OWN_OPERATION } from "../checks/numbering.js";
 import type { WriteOperation } from "../workloads/workload.js";
 import { copyState, differences, type StateCopy, valueText } from "./state-diff.js";
@@ -74,6 +76,7 @@ export class Evidence {
 
   /** Compares a node's state with the first state that was seen after the same number of commands. */
   sawState(name: string, position: number, machine: StateMachine): void {
+    if (isAhead(executorOf(machine))) return;
     const [root, state] = "state" in machine ? ["state", machine.state] : ["machine", machine];
     const copy = copyState(state, MAX_STATE);
     this.#isLarge = copy === null || copy.size > MAX_SMALL_STATE;

@@ -9,12 +9,14 @@
  * - Current code: a member whose code is older than the state serves no read.
  * - Everything settles: a running node settles every request by its deadline.
  */
+
 import type { Operation } from "../../check/index.js";
 import type { Index, Micros, Term } from "../../core/types.js";
 import { EXECUTOR } from "../../runtime/api/executor.js";
 import { crc32c } from "../../runtime/crc32c.js";
+import { submitWaitingQuery } from "../../runtime/group/machine/waiting-reads.js";
 import type { SettleProposal } from "../../runtime/group/proposals/proposal.js";
-import { submitProposal, submitQuery, submitRead } from "../../runtime/group/requests.js";
+import { submitProposal, submitRead } from "../../runtime/group/requests.js";
 import type { NodeHost, ProposeResult, RaftError, StateMachine } from "../../runtime/index.js";
 import type { ApplyOrderChecker, CheckedMachine } from "../checks/apply-order-checker.js";
 import { isOutdated } from "../checks/checked-executor.js";
@@ -410,7 +412,7 @@ export class Clients<Machine extends StateMachine, State> {
       return { position: machine.position, appliedIndex: machine.appliedIndex, output: read.query(machine.inner) };
     };
     if (node.host.running?.runner.isBusy === true) coverage.note("readWaitedForSlices");
-    submitQuery(node.host, consistency, plan.timeoutMs, query, (error, response) => {
+    submitWaitingQuery(node.host, consistency, plan.timeoutMs, query, (error, response) => {
       if (!this.#pending.delete(pending) || pending.timedOut) return;
       if (response === null) {
         coverage.note(error?.code === "overloaded" ? "overloaded" : "readRefused");

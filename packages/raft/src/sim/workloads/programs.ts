@@ -1,6 +1,6 @@
 /** Runs a workload's `program` beside each node, once the node is open. */
 
-import { submitQuery } from "../../runtime/group/requests.js";
+import { submitWaitingQuery } from "../../runtime/group/machine/waiting-reads.js";
 import type { NodeHost, StateMachine } from "../../runtime/index.js";
 import type { CheckedMachine } from "../checks/apply-order-checker.js";
 import type { Cluster, Observer } from "../cluster.js";
@@ -24,7 +24,7 @@ export function runPrograms<Machine extends StateMachine, State>(options: Progra
     status: () => host.status(),
     propose: (command, settle, onlyInTerm) => clients().proposeForProgram(host, command, settle, onlyInTerm),
     query: (consistency, query, settle) => {
-      submitQuery(
+      submitWaitingQuery(
         host,
         consistency,
         timeoutMs,

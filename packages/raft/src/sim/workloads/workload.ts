@@ -75,7 +75,7 @@ export interface Workload<Machine extends StateMachine, State = unknown> {
   /**
    * Later definitions of the state machine, in the order in which they are deployed. During the faults, the nodes restart one at a
    * time with the next definition, and are sometimes rolled back. They all end on the last one. Queries and the invariant must
-   * accept the machines of every definition.
+   * accept the machines of every definition. The invariant skips a node that is waiting for a migration.
    */
   readonly deploys?: readonly ((owner?: SimulatedProcess) => StateMachine)[];
   /** Returns the next operation of a client. Use no randomness but `random`, so that the seed determines the run. */

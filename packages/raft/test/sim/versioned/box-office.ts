@@ -1,5 +1,5 @@
 /**
- * Three releases of one state machine, for the simulator to deploy over each other. The state keeps its own accounts, so that an
+ * Releases of one state machine, for the simulator to deploy over each other. The state keeps its own accounts, so that an
  * invariant notices a lost or repeated change.
  */
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
@@ -7,6 +7,8 @@ import { defineMachine, Rejection } from "../../../src/index.js";
 
 export const SEATS = 12;
 export const RECENT = 3;
+export const PRICE = 5;
+export const broken = { attempts: 0 };
 /** The lowest value allowed, so that the state takes several entries, and one command can exceed it. */
 export const MAX_ENTRY_BYTES = 1024;
 
@@ -20,6 +22,8 @@ export interface BoxOffice {
   /** Differs between the releases' `initial`. */
   edition: string;
   tickets: number;
+  /** The price of all tickets: in dollars, and since version 3 in cents. */
+  takings: number;
   /** The last tickets, and how many have followed each. Every ticket changes and moves containers that earlier ones created. */
   recent: { ticket: number; followers: number }[];
   seats: Map<number, Seat>;
@@ -40,7 +44,7 @@ interface Reminders {
 }
 
 function initial(edition: string): BoxOffice {
-  return { edition, tickets: 0, recent: [], seats: new Map(), booked: 0, released: 0 };
+  return { edition, tickets: 0, takings: 0, recent: [], seats: new Map(), booked: 0, released: 0 };
 }
 
 function noReminders(): Reminders {
@@ -62,6 +66,7 @@ function take(state: BoxOffice, seat: number, booking: Seat): void {
 const deterministic = {
   ticket(state: BoxOffice): number {
     state.tickets += 1;
+    state.takings += PRICE;
     for (const earlier of state.recent) earlier.followers += 1;
     if (state.recent.push({ ticket: state.tickets, followers: 0 }) > RECENT) state.recent.shift();
     return state.tickets;
@@ -75,11 +80,11 @@ const deterministic = {
 
 export const version1 = defineMachine({ version: 1, initial: initial("first"), commands: deterministic });
 
-/** Version 3 changes the rule for booking codes, and has a migration that is too large for one entry. */
-function laterVersion(version: 2 | 3, holdAtVersion?: number) {
+/** Version 3 changes the rule for booking codes and the unit of the takings. Its migration is too large for one entry. */
+function laterVersion(version: 2 | 3 | 4, { holdAtVersion, isBroken }: { holdAtVersion?: number; isBroken?: true } = {}) {
   const prices = (): number[] => Array.from({ length: 60 }, () => Math.random());
   const edited: BoxOffice = { ...initial(`edition ${version}`), reminders: noReminders() };
-  if (version === 3) edited.prices = [1];
+  if (version >= 3) edited.prices = [1];
   return defineMachine({
     version,
     holdAtVersion,
@@ -89,16 +94,26 @@ function laterVersion(version: 2 | 3, holdAtVersion?: number) {
         state.reminders = noReminders();
         state.edition = `migrated on ${new Date().toISOString()}`;
       },
-      ...(version === 3 && {
+      ...(version >= 3 && {
         3: (state: BoxOffice) => {
           if (state.prices !== undefined) state.reminders?.mistakes.push("the migration ran twice");
           state.prices = prices();
+          state.takings *= 100;
+          if (!isBroken) return;
+          broken.attempts += 1;
+          throw new Error("a bug in the migration");
         },
       }),
     },
     events: {} as { reminded: number },
     commands: {
       ...deterministic,
+      ticket(state) {
+        // Only the held release expects to find an older state.
+        const isInCents = holdAtVersion === undefined ? version >= 3 : this.version >= 3;
+        if (isInCents) state.takings += 99 * PRICE;
+        return deterministic.ticket(state);
+      },
       book(state, seat: number, customer: number) {
         if (this.version > version) state.reminders?.mistakes.push(`code of version ${version} ran on a later state`);
         const code = version === 2 ? randomBytes(3).toString("hex") : `${randomInt(1000)}-${Math.round(performance.now())}`;
@@ -113,6 +128,8 @@ function laterVersion(version: 2 | 3, holdAtVersion?: number) {
       },
       fire(state, id: string) {
         const reminders = remindersOf(state);
+        if (this.version < Math.min(3, holdAtVersion ?? version))
+          reminders.mistakes.push(`reminder ${id} fired before the migration`);
         const due = reminders.pending.get(id)?.due;
         if (due === undefined) reminders.mistakes.push(`reminder ${id} fired twice, or after it was canceled`);
         else if (Date.now() < due) reminders.mistakes.push(`reminder ${id} fired early`);
@@ -143,5 +160,8 @@ function laterVersion(version: 2 | 3, holdAtVersion?: number) {
 }
 
 export const version2 = laterVersion(2);
-export const version3Held = laterVersion(3, 2);
+export const version3Held = laterVersion(3, { holdAtVersion: 2 });
+export const version3Broken = laterVersion(3, { isBroken: true });
 export const version3 = laterVersion(3);
+/** It has no migration of its own. */
+export const version4 = laterVersion(4);

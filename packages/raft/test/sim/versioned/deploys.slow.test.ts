@@ -92,18 +92,19 @@ test("other code sees the real globals during a run, and a failing run restores 
   expect(globals()).toEqual(before);
 });
 
-test("a command that needs a migration that has not run yet is found, shrunk and replayed", () => {
+test("a held release that needs its migration is found, shrunk and replayed", () => {
   type State = { n: number; log?: number[] };
   const first = defineMachine({ version: 1, initial: { n: 0 }, commands: { add: (state: State) => (state.n += 1) } });
   const initial: State = { n: 0, log: [] };
   const second = defineMachine({
     version: 2,
+    holdAtVersion: 1,
     initial,
     migrations: { 2: (state) => (state.log = []) },
     commands: { add: (state: State) => (state.log as number[]).push(state.n) },
   });
   const workload = { name: "early", stateMachine: first, deploys: [second], operation: () => first.operation("add") };
-  // The bug shows only if an upgraded member leads before the last one is upgraded.
+  // The bug shows only if an upgraded member leads while clients are active.
   let finding: unknown = null;
   for (let seed = 1; seed <= 10 && !(finding instanceof Finding); seed += 1)
     finding = runPlan(drawPlan(seed, { ...CALM, stormMicros: 3_000_000 }), workload);

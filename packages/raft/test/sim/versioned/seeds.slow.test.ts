@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { World } from "../../../src/sim/world.js";
 import { NO_TIMEOUT } from "../no-timeout.js";
+import { broken } from "./box-office.js";
 import { runOf } from "./workload.js";
 
 const SEEDS = Number(process.env["VERSIONED_SEEDS"] ?? 6);
@@ -26,6 +27,7 @@ test("every check passes while releases are deployed and rolled back", NO_TIMEOU
   console.log(`${SEEDS} seeds: ${JSON.stringify({ ...total, pipelined })}`);
   // Without this activity, passing would mean nothing.
   for (const [name, count] of Object.entries(total)) expect(count, name).toBeGreaterThanOrEqual(Math.floor(SEEDS / 3));
+  expect(broken.attempts).toBeGreaterThanOrEqual(Math.floor(SEEDS / 6));
   expect(pipelined["ranAhead"]).toBeGreaterThanOrEqual(SEEDS - 1);
   for (const [name, count] of Object.entries(pipelined)) expect(count, name).toBeGreaterThanOrEqual(Math.floor(SEEDS / 30));
 });

@@ -13,7 +13,19 @@ import {
   type Workload,
   type WriteOperation,
 } from "../../../src/sim/index.js";
-import { type BoxOffice, MAX_ENTRY_BYTES, RECENT, SEATS, version1, version2, version3, version3Held } from "./box-office.js";
+import {
+  type BoxOffice,
+  MAX_ENTRY_BYTES,
+  PRICE,
+  RECENT,
+  SEATS,
+  version1,
+  version2,
+  version3,
+  version3Broken,
+  version3Held,
+  version4,
+} from "./box-office.js";
 import { PipelineCoverage } from "./pipeline-coverage.js";
 
 type Machine = DefinedMachine<BoxOffice>;
@@ -22,12 +34,12 @@ const HANDLER_MICROS = 150_000;
 
 /** The first definition, and those that are deployed over it. */
 const HISTORIES = [
-  [version1, version2],
-  [version1, version2, version3],
+  [version1, version2, version3Broken, version3],
+  [version1, version3, version4],
   [version2, version3Held, version3],
 ] as const;
 
-/** Ticket numbers are consecutive. The other operations have other keys, and any result. */
+/** Ticket numbers are consecutive, and every release counts the takings in its own unit. The other operations have other keys, and any result. */
 const tickets: Model<number> = {
   name: "tickets",
   init: () => 0,
@@ -62,10 +74,13 @@ function newCommand(random: SeededRandom): WriteOperation {
   return failing(version2.operation("fail", random.pick([0, MAX_ENTRY_BYTES]) ?? 0), /has no command|a bug|maxEntryBytes/);
 }
 
-function operation(random: SeededRandom, customer: number, hasNewCommands: boolean): ClientOperation<Machine> {
-  const choice = random.below(hasNewCommands ? 14 : 10);
+function operation(random: SeededRandom, customer: number, release: unknown): ClientOperation<Machine> {
+  const choice = random.below(release === version1 ? 10 : 14);
   const seat = random.below(SEATS);
-  if (choice < 2) return { f: "count", key: "tickets", query: (machine) => machine.read(({ tickets }) => tickets) };
+  const unit = (state: BoxOffice): number =>
+    release === version1 || release === version2 || (release === version3Held && state.prices === undefined) ? 1 : 100;
+  if (choice < 2)
+    return { f: "count", key: "tickets", query: (machine) => machine.read((state) => state.takings / unit(state) / PRICE) };
   if (choice < 3)
     return { f: "show", key: seat, query: (machine) => machine.read(({ edition, seats }) => [edition, seats.get(seat)]) };
   if (choice < 5) return { ...version1.operation("ticket"), key: "tickets" };
@@ -75,13 +90,15 @@ function operation(random: SeededRandom, customer: number, hasNewCommands: boole
 }
 
 function violation(machine: Machine): string | null {
-  const { seats, booked, released, reminders, prices, recent, tickets: sold } = machine.state;
+  const { seats, booked, released, reminders, prices, recent, takings, tickets: sold } = machine.state;
   const { stateVersion = 0, timers = 0 } = executorOf(machine)?.status() ?? {};
+  if (takings !== sold * PRICE * (stateVersion >= 3 ? 100 : 1))
+    return `${sold} tickets have made ${takings} in version ${stateVersion}`;
   if (booked - released !== seats.size) return `${booked} bookings and ${released} releases leave ${seats.size} seats taken`;
   const isWrong = recent.some(({ ticket, followers }, at) => followers !== recent.length - 1 - at || ticket + followers !== sold);
   if (isWrong || recent.length !== Math.min(RECENT, sold)) return `the last of ${sold} tickets are ${JSON.stringify(recent)}`;
   if (timers !== (reminders?.pending.size ?? 0)) return `${reminders?.pending.size} reminders have ${timers} timers`;
-  if (stateVersion > 0 && stateVersion !== 1 + [reminders, prices].filter(Boolean).length)
+  if (stateVersion > 0 && Math.min(3, stateVersion) !== 1 + [reminders, prices].filter(Boolean).length)
     return `the state does not have the shape of version ${stateVersion}`;
   return reminders?.mistakes[0] ?? null;
 }
@@ -106,7 +123,7 @@ export function runOf(seed: number): Run {
     deploys: deploys.map((each) => pipelines.observed(each)),
     model: tickets,
     operation(random, { number, deployed = 0 }) {
-      return operation(random, number, deployed > 0 || stateMachine !== version1);
+      return operation(random, number, [stateMachine, ...deploys][deployed]);
     },
     invariant(machine) {
       const { fired = 0, canceled = 0, pending } = machine.state.reminders ?? {};

@@ -1,63 +1,143 @@
 /**
- * Tells the leader which version of a `defineMachine` definition each member runs, so that the leader knows when it may migrate.
+ * What the members of a `defineMachine` group tell each other, so that the leader knows who can run commands, and when it may migrate:
+ * the version of their code, that they are closing, and that the leader's migration has failed.
  *
- * Announcements only decide when a migration starts. They are not needed for safety, because a member whose code is older than the
- * state notices that itself. They therefore stay out of the log, which also keeps them from outliving the process that made them.
+ * Announcements are not needed for safety, because a member whose code does not match the state notices that itself. They therefore
+ * stay out of the log, which also keeps them from outliving the process that made them.
  */
 import type { Raft } from "../../../core/raft.js";
-import type { MemberId } from "../../../core/types.js";
-import type { CodeVersion } from "../../api/executor.js";
-import { encodeNote } from "../../wire/payload.js";
+import type { MemberId, Term } from "../../../core/types.js";
+import { type CodeVersion, type Executor, pendingMigration } from "../../api/executor.js";
+import type { MigrationFailure } from "../../wire/notes.js";
+import { encodeNote, MAX_FAILURE_CHARACTERS } from "../../wire/payload.js";
 import type { GroupContext } from "../context.js";
 
-const UNVERSIONED: CodeVersion = { version: 0, allowed: 0 };
 /** The newest format of log entries that every supported peer protocol version can apply. */
 const ENTRY_FORMAT = 2;
+/** The peer protocol version that added the notes `replicaClosing` and `migrationFailed`. */
+const DEPLOY_NOTES = 15;
 
-type Context = Pick<GroupContext, "clock" | "hostProcess" | "number" | "options">;
+type Context = Pick<GroupContext, "clock" | "hostProcess" | "isClosing" | "number" | "options">;
 
 export class CodeVersions {
   readonly #group: Context;
   readonly #raft: Raft;
+  readonly #executor: () => Executor;
   readonly #own: CodeVersion;
-  readonly #announced = new Map<MemberId, { readonly boot: number; readonly code: CodeVersion }>();
+  /** `code` is null if the member is closing. */
+  readonly #announced = new Map<MemberId, { readonly boot: number; readonly code: CodeVersion | null }>();
   #sentTerm = 0;
   #sentAt = 0;
+  #lastLeader: MemberId | null = null;
+  #toldOfClosing: Set<MemberId> | null = null;
+  #failure: (MigrationFailure & { readonly term: Term }) | null = null;
 
-  constructor(group: Context, raft: Raft, own: CodeVersion = UNVERSIONED) {
+  constructor(group: Context, raft: Raft, executor: () => Executor) {
     this.#group = group;
     this.#raft = raft;
-    this.#own = { ...own, entryFormat: ENTRY_FORMAT };
+    this.#executor = executor;
+    this.#own = { ...executor().code, entryFormat: ENTRY_FORMAT };
   }
 
   /** Sends the announcement ahead of a message to the leader. It is repeated, because a lost connection may drop it. */
   announceTo(to: MemberId): void {
+    if (this.#group.isClosing) return this.#announceClosing(to);
     const { leaderId, currentTerm } = this.#raft;
     if (to !== leaderId) return;
-    const { clock, options, hostProcess, number } = this.#group;
+    const { clock, options } = this.#group;
     const now = clock.now();
     if (currentTerm === this.#sentTerm && now - this.#sentAt < options.electionTimeoutMs * 1000) return;
-    const { peers } = hostProcess;
-    const connection = peers.connectionTo(to, "main");
-    if (connection === null) return;
+    this.#lastLeader = to;
+    if (!this.#send(to, { kind: "codeVersion", code: this.#own }, 0)) return;
     this.#sentTerm = currentTerm;
     this.#sentAt = now;
-    peers.send(connection, encodeNote(number, { kind: "codeVersion", code: this.#own }));
   }
 
-  record(from: MemberId, boot: number, code: CodeVersion): void {
+  /** Any member may be the next leader, and must then not hand its leadership back. */
+  #announceClosing(to: MemberId): void {
+    this.#toldOfClosing ??= new Set();
+    if (!this.#toldOfClosing.has(to) && this.#send(to, { kind: "replicaClosing" }, DEPLOY_NOTES)) this.#toldOfClosing.add(to);
+  }
+
+  #send(to: MemberId, note: Parameters<typeof encodeNote>[1], protocolVersion: number): boolean {
+    const { hostProcess, number } = this.#group;
+    const { peers } = hostProcess;
+    const connection = peers.connectionTo(to, "main");
+    return connection !== null && peers.speaks(connection, protocolVersion) && peers.send(connection, encodeNote(number, note));
+  }
+
+  /** `code` is null if the member is closing. */
+  record(from: MemberId, boot: number, code: CodeVersion | null): void {
     this.#announced.set(from, { boot, code });
+    if (this.#raft.role === "leader") this.#sendFailure(from);
     const { members } = this.#raft.configuration;
     if (this.#announced.size <= members.length) return;
     for (const id of this.#announced.keys()) if (!members.some((member) => member.id === id)) this.#announced.delete(id);
   }
 
-  /** Returns null for a member that is not connected or has restarted since it announced, because it may have been rolled back. */
+  /** The member has greeted this one. A host can open a replica again without restarting. */
+  greeted(member: MemberId): void {
+    if (this.#announced.get(member)?.code === null) this.#announced.delete(member);
+  }
+
+  /** Returns null for a member that is closing, is not connected, or has restarted since it announced, because it may have been rolled back. */
   of(member: MemberId): CodeVersion | null {
     if (member === this.#raft.id) return this.#own;
     const hello = this.#group.hostProcess.peers.helloOf(member);
-    if (hello === null) return null;
     const known = this.#announced.get(member);
-    return known?.boot === hello.boot ? { ...known.code, entryFormat: ENTRY_FORMAT } : null;
+    return hello !== null && known?.boot === hello.boot && known.code !== null
+      ? { ...known.code, entryFormat: ENTRY_FORMAT }
+      : null;
+  }
+
+  /** Whether the member has announced that it is closing, and has not been seen to start again. */
+  isClosing(member: MemberId): boolean {
+    const known = this.#announced.get(member);
+    return known?.code === null && known.boot === (this.#group.hostProcess.peers.helloOf(member)?.boot ?? known.boot);
+  }
+
+  /** True for the previous leader if its protocol version cannot say whether it has handed over in order to close. */
+  mayBeClosing(member: MemberId): boolean {
+    const { peers } = this.#group.hostProcess;
+    return member === this.#lastLeader && !peers.speaks(peers.connectionTo(member, "main") ?? "", DEPLOY_NOTES);
+  }
+
+  /** Whether the member is closing, outdated or ahead. Code that is newer than this member's may have any migration. */
+  leadsLast(member: MemberId): boolean {
+    const executor = this.#executor();
+    if (member === this.#raft.id) return executor.refusal !== null || pendingMigration(executor) !== null;
+    const code = this.of(member);
+    if (code === null) return this.isClosing(member);
+    return code.allowed >= executor.nextMigration || code.version < executor.status().stateVersion;
+  }
+
+  // ---- A failed migration ----
+
+  /** The error of the migration that this member waits for, if the current leader has failed to run it. */
+  get migrationFailure(): string | null {
+    const failure = this.#failure;
+    const isCurrent = failure?.term === this.#raft.currentTerm && failure.version === pendingMigration(this.#executor());
+    return isCurrent ? failure.message : null;
+  }
+
+  /** This leader's migration has failed. Reads wait for it on every member, so all are told, and again whenever they announce. */
+  reportFailure({ version, message }: MigrationFailure): void {
+    if (this.migrationFailure !== null) return;
+    this.#failure = {
+      version,
+      message: message.slice(0, MAX_FAILURE_CHARACTERS).replace(/\p{Surrogate}/gu, "\ufffd"),
+      term: this.#raft.currentTerm,
+    };
+    for (const id of this.#raft.progress.keys()) this.#sendFailure(id);
+    this.#group.hostProcess.flush();
+  }
+
+  recordFailure(from: MemberId, failure: MigrationFailure): void {
+    if (from === this.#raft.leaderId) this.#failure = { ...failure, term: this.#raft.currentTerm };
+  }
+
+  #sendFailure(to: MemberId): void {
+    const failure = this.#failure;
+    if (failure !== null && this.migrationFailure !== null) this.#send(to, { kind: "migrationFailed", failure }, DEPLOY_NOTES);
   }
 }

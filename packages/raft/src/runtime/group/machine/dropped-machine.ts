@@ -18,5 +18,6 @@ export function standInFor(machine: StateMachine): StateMachine & WithExecutor {
 /** No closure may refer to the executor, which holds the state. */
 function lastReportOf(executor: Executor): Executor {
   const status = executor.status();
-  return { code: executor.code, refusal: executor.refusal, status: () => status, warnings: () => [], lead: refuse };
+  const { code, refusal, nextMigration } = executor;
+  return { code, refusal, nextMigration, refusedReads: 0, status: () => status, warnings: () => [], lead: refuse };
 }

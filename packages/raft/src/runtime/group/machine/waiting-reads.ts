@@ -1,0 +1,69 @@
+/** Makes a read wait for the migration if its member is ahead (succession.ts). A route does not use this, and tries another voter. */
+import type { Micros } from "../../../core/types.js";
+import { RaftError } from "../../api/errors.js";
+import { pendingMigration } from "../../api/executor.js";
+import type { Consistency, ReadOptions } from "../../api/node.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import { notExecuted, type Settle } from "../outcomes.js";
+import type { Read } from "../reads.js";
+import { micros, type Query, type QueryResult, type RequestTarget, submitQuery } from "../requests.js";
+
+const NO_INDEX = Number.MAX_SAFE_INTEGER;
+
+/** Like `submitQuery`, but a query that needs a migration runs again after it. */
+export function submitWaitingQuery<Machine extends StateMachine, T>(
+  node: RequestTarget<Machine>,
+  consistency: Consistency,
+  timeoutMs: number | undefined,
+  query: Query<Machine, T>,
+  settle: Settle<QueryResult<T>>,
+  timeLimit?: ReadOptions["timeLimit"],
+): (() => void) | null {
+  if (node.running?.execution === null) return submitQuery(node, consistency, timeoutMs, query, settle, timeLimit);
+  const expiresAt = node.clock.now() + micros(timeoutMs);
+  let giveUp: (() => void) | null = null;
+  const attempt = (leftMs: number | undefined): void => {
+    let isOver = false;
+    const finish: typeof settle = (error, result) => {
+      isOver = true;
+      if (error?.reason !== "migrationPending") return settle(error, result);
+      giveUp = awaitMigration(node, expiresAt, error, (failure) =>
+        failure === null ? attempt(Math.max(1, (expiresAt - node.clock.now()) / 1000)) : settle(failure, null),
+      );
+    };
+    const waiting = submitQuery(node, consistency, leftMs, query, finish, timeLimit);
+    if (!isOver) giveUp = waiting;
+  };
+  attempt(timeoutMs);
+  return giveUp === null ? null : () => giveUp?.();
+}
+
+/** Calls `done` once the migration has run or failed. */
+function awaitMigration(
+  node: RequestTarget,
+  expiresAt: Micros,
+  { message }: RaftError,
+  done: (error: RaftError | null) => void,
+): (() => void) | null {
+  const { reads, options, clock } = node;
+  const detail = { outcome: "not-executed", retry: "now", reason: "migrationPending" } as const;
+  // The reads that prove the member ready must still find space, or the deploy could not go on.
+  if (2 * reads.count >= options.maxPendingReads) {
+    done(new RaftError("overloaded", `${reads.count} reads are already pending (maxPendingReads), and ${message}`, detail));
+    return null;
+  }
+  const pending = (): number | null => node.executor && pendingMigration(node.executor);
+  const version = pending();
+  const now = clock.now();
+  const read: Read = {
+    since: { time: now },
+    timeout: expiresAt - now,
+    settled: false,
+    isDue: () => read.settled || pending() !== version || node.running?.versions?.migrationFailure !== null,
+    settle: (error) =>
+      done(error?.code === "timeout" ? new RaftError("timeout", `timeoutMs elapsed, and ${message}`, detail) : error),
+  };
+  reads.add(read, NO_INDEX);
+  node.running?.driver.schedule();
+  return () => reads.settle(read, notExecuted("aborted", "the signal was aborted while the read waited for a migration"));
+}
