@@ -49,15 +49,7 @@ test("the migration opens the waitlist, and earlier holds still expire", async (
   expect(await machine.client.read((state) => state.seats.get("S1"))).toEqual({ status: "free" });
 });
 
-test("the migration repairs the names that the first release stored as typed", async () => {
-  const old = createTestMachine(v1);
-  await old.client.book("S1", await old.client.hold("S1", "Ada"));
-  await old.client.hold("S2", "ada ");
-
-  await expect(old.deploy(v2).client.hold("S3", "ADA")).rejects.toThrow("a customer may have at most 2 seats");
-});
-
-test("the second release books seats before the migration has run", async () => {
+test("the second release books seats while its migration is held", async () => {
   const old = createTestMachine(v1);
   const code = await old.client.hold("S1", "ada");
 

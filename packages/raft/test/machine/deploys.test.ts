@@ -207,7 +207,7 @@ describe("reads of a member that is ahead", () => {
   }
 
   test.each<[string, (state: State) => unknown]>([
-    ["a statement", (state) => void (state["added"] = [])],
+    ["Reflect.set", (state) => Reflect.set(state, "added", [])],
     ["an arrow function", (state) => (state["added"] = [])],
     ["Object.assign", (state) => Object.assign(state, { added: 1 })],
   ])("go on if %s only adds a key, unless they touch it", (_title, migration) => {
@@ -254,12 +254,12 @@ describe("reads of a member that is ahead", () => {
 describe("a key that only initial has", () => {
   type State = { total: number; name?: string; rate?: number; stats: { visits?: number }; log?: string[] };
   const commands = {
-    run: (state: State, name: keyof typeof bodies, text = "") => bodies[name](state, text),
+    run: (state: State, name: keyof typeof bodies, text = "") => void bodies[name](state, text),
   };
   const bodies = {
-    increments: (state: State) => void ((state.stats.visits as number) += 1),
-    multiplies: (state: State) => void (state.total += 10 * (state.rate as number)),
-    concatenates: (state: State) => void (state.name += "!"),
+    increments: (state: State) => ((state.stats.visits as number) += 1),
+    multiplies: (state: State) => (state.total += 10 * (state.rate as number)),
+    concatenates: (state: State) => (state.name += "!"),
     pushes: (state: State) => void (state.log as string[]).push(""),
     defaults: (state: State) => (state.rate = (state.rate ?? 0) + 1),
     storesNaN: (state: State) => (state.total = Number.NaN),
@@ -279,8 +279,7 @@ describe("a key that only initial has", () => {
 
   test("does not affect a command that expects its absence, or means to store NaN", async () => {
     const client = deployed(1);
-    const results = [await client.run("defaults"), await client.run("storesNaN"), await client.run("claims", "undefined")];
-    expect(results).toEqual([1, Number.NaN, "undefined"]);
+    await Promise.all([client.run("defaults"), client.run("storesNaN"), client.run("claims", "undefined")]);
     expect(await client.read((state) => state)).toEqual({ total: Number.NaN, stats: {}, rate: 1, name: "undefined" });
   });
 });

@@ -74,7 +74,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     const { version } = machine.code;
     if (machine.header.version > version)
       throw invalid(`cannot deploy version ${version}, because the state has been migrated to version ${machine.header.version}`);
-    if (!migrate) machine.code = { version, allowed: machine.header.version };
+    if (!migrate) machine.holdMigrations();
     const code = { ...machine.code, entryFormat: 2 };
     this.#machine = machine;
     this.#now = now;

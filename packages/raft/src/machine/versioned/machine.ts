@@ -62,7 +62,6 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   header: Header = { version: 0, stamp: 0, convertedAt: 0 };
   timers = new Backlog();
   events = new Backlog();
-  /** A test machine lowers `allowed`, to hold a migration back. */
   code: Executor["code"];
   discarded = 0;
   refusedReads = 0;
@@ -249,6 +248,10 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   }
 
   // ---- Offline changes ----
+
+  holdMigrations(): void {
+    if (!this.isPristine) this.code = { ...this.code, allowed: Math.min(this.code.allowed, this.header.version) };
+  }
 
   rewrite(change: () => unknown): void {
     this.tree = new StateTree(finished(writableCopy(this.codec, this.tree)), false);

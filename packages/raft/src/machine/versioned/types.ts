@@ -5,7 +5,10 @@ import type { StateMachine } from "../../runtime/api/state-machine.js";
 
 /** One member's instance of a machine from `defineMachine`. */
 export interface DefinedMachine<State> extends StateMachine {
-  /** The live state, for fast reads and for invariants in the simulator. It is read-only. Do not keep references into it. */
+  /**
+   * The live state, for fast reads and for invariants in the simulator. It is read-only. Do not keep references into it. While this
+   * member's code is waiting for a migration, it throws with the reason `migrationPending`, and `node.read` waits.
+   */
   readonly state: State;
   /** Calls `query` with a read-only view of the state, and returns a copy of its result. */
   read<Result>(query: (state: State) => Result): Result;
@@ -22,12 +25,12 @@ export interface VersioningOptions<State, Events> {
   /** @internal Has no effect. Programs for release 0.13.0 pass it. */
   readonly strict?: true | undefined;
   /**
-   * Functions that change the state's shape, keyed by the version that they produce. Each runs once, on the leader, when every member
-   * runs at least that version. A version without a migration leaves the state unchanged. Through `this`, a migration can also
+   * Functions that change the state's shape, keyed by the version that they produce. Each takes effect once, when no voter with
+   * older code is left, and commands run on the older code until then. A version without a migration leaves the state unchanged. Through `this`, a migration can also
    * change the pending timers and events.
    */
   readonly migrations?: Readonly<Record<number, (this: RepairContext, state: State) => void>>;
-  /** Keeps the state from being migrated beyond this version while any member has the option, so that you can still roll back. */
+  /** Postpones the migrations beyond this version, so that you can still roll back. The code must then handle both versions. */
   readonly holdAtVersion?: number | undefined;
   /**
    * The initial state of version `holdAtVersion`. A group that is created during the hold starts with it,
@@ -45,7 +48,7 @@ export interface VersioningOptions<State, Events> {
 
 /** What commands find in `this`, besides the other commands. A command of the same name takes precedence. */
 export interface CommandContext<Commands, Events> {
-  /** The version of the state. It is lower than the definition's `version` until the migration has run. */
+  /** The version of the state. It can be lower than the definition's `version`, for example with `holdAtVersion`. */
   readonly version: number;
   /**
    * Runs a command exactly once, after a delay, even across restarts and leader changes. Returns the timer's ID.

@@ -44,7 +44,7 @@ export interface MachineStatus {
   readonly timers: number;
   /** The number of events that have not been handled. */
   readonly events: number;
-  /** The members that the next migration is waiting for. Reported only on the leader. */
+  /** The members that are down, or do not allow the next version yet. Reported only on the leader. */
   readonly waitingFor: readonly string[];
   /**
    * The version that a running migration produces. Commands wait while it is present. A follower reports it only once the leader

@@ -24,6 +24,8 @@ export interface StateRewrite<Machine extends StateMachine = StateMachine> {
 
 /** The executor of a versioned machine, whose state is otherwise read-only. */
 export interface Rewritable {
+  /** Makes the state readable at its current version, as `holdAtVersion` would. */
+  holdMigrations(): void;
   /** Calls `change` while the state is writable, and keeps the result. */
   rewrite(change: () => unknown): void;
 }
@@ -51,7 +53,10 @@ export function* replayed<Machine extends StateMachine>(
   if (machine.durable !== undefined)
     throw new Refusal("stateMachine returned a machine with durable storage: only an in-memory state machine can be rewritten");
   try {
-    return { machine, host: yield* replay(state, machine) };
+    const host = yield* replay(state, machine);
+    // Offline code is written for the stored version, whichever definition loads it.
+    (executorOf(machine) as Partial<Rewritable> | undefined)?.holdMigrations?.();
+    return { machine, host };
   } catch (error) {
     if (error instanceof StateMachineFailure) throw new Refusal(`the data cannot be replayed: ${error.message}`);
     throw error;

@@ -249,6 +249,12 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
     "4a020000000300000000000000010700000000000000010300642331fdffff7f",
   ],
   ["codeVersion", encodeNote(2, { kind: "codeVersion", code: { version: 3, allowed: 2 } }), "48020000000300000002000000"],
+  ["replicaClosing", encodeNote(2, { kind: "replicaClosing" }), "5402000000"],
+  [
+    "migrationFailed",
+    encodeNote(2, { kind: "migrationFailed", failure: { version: 3, message: "no" } }),
+    "55020000000300000002006e6f",
+  ],
   ["groupsRequest", encodeNote(0, { kind: "groupsRequest", requestId: 5 }), "4b000000000500000000000000"],
   [
     "groupsResponse",
