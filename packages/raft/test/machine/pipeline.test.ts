@@ -225,8 +225,8 @@ describe("a pipeline", () => {
     expect(running.settle().machine.state.canceled).toEqual([false, false]);
   });
 
-  test("drains for a migration, and nothing runs ahead of that, even if a member leaves", () => {
-    const next = counterOf(2);
+  test("drains for a new version, and nothing runs ahead of that, even if a member leaves", () => {
+    const next = defineMachine({ version: 2, initial: { count: 0 }, commands: { add: (state) => (state.count += 1) } });
     const code = { version: 2, allowed: 1 };
     const running = new LocalLeader(next, replayed(next, start().log), { members: () => [{ name: "b", code }] });
     const entries = running.batch([add.command]);
@@ -238,7 +238,7 @@ describe("a pipeline", () => {
     code.allowed = 1;
     expect(() => running.leader.begin(true)).toThrow("a batch runs ahead only of an open pipeline");
     running.apply(migration);
-    expect(running.machine.state).toMatchObject({ count: 1, rung: ["migrated"] });
+    expect([running.machine.state.count, running.executor.status().stateVersion]).toEqual([1, 2]);
   });
 
   test("stops growing at 1 MiB", () => {

@@ -124,9 +124,6 @@ describe("migrations", () => {
     for (const { id, payload } of this.events()) if (this.dropEvent(id)) this.emit("booked", payload);
     for (const item of state.stock.values()) item.count += 1;
   }
-  const membersWith = (entryFormat: number) => ({
-    members: () => [{ name: "b", code: { version: 2, allowed: 2, entryFormat } }],
-  });
 
   test.each([
     ["a small state", 2, 10],
@@ -134,7 +131,7 @@ describe("migrations", () => {
     ["more timers than fit in an entry", 3000, 10],
   ])("with %s, timers and events change atomically with the state", async (_, sales, size) => {
     const v2 = shop(2, 0, rewrite);
-    const leader = new LocalLeader(v2, replayed(v2, withSales(sales, size).leader.log), membersWith(2));
+    const leader = new LocalLeader(v2, replayed(v2, withSales(sales, size).leader.log));
     let follower = new LocalLeader(v2, restored(v2, leader.machine));
     while (leader.leader.idleMs() <= 0) leader.apply(leader.batch());
     for (const [index, entry] of leader.log.entries()) {
@@ -147,13 +144,6 @@ describe("migrations", () => {
     expect(follower.machine.state.stock.get(3)).toEqual({ count: 2 });
     expect(await admin.timers({ limit: 1 })).toMatchObject([{ id: sales + 1, args: [100] }]);
     expect(await admin.events({ limit: 1 })).toMatchObject([{ id: sales + 1, name: "booked", payload: 0 }]);
-  });
-
-  test("a large migration that changes timers is refused while a member could not read it", () => {
-    const v2 = shop(2, 0, rewrite);
-    const leader = new LocalLeader(v2, replayed(v2, withSales(3000).leader.log), membersWith(1)).settle();
-    expect(leader.log).toEqual([]);
-    expect(leader.warnings).toEqual([expect.stringContaining("only after Quorate is upgraded on b")]);
   });
 
   test("a timer that a version check rejects fires after the migration, and any other rejection ends a timer", () => {

@@ -395,7 +395,7 @@ describe("migrations", () => {
   };
 
   test.each([
-    ["small", 10, 2],
+    ["small", 10, 1],
     ["large", 30_000, 10],
   ])("%s migrations run in order, and reach members that do not have them", (_, size, minEntries) => {
     const v1 = shop(1, size);
@@ -429,7 +429,7 @@ describe("migrations", () => {
     const lost = new LocalLeader(v2, replayed(v2, log));
     lost.apply(lost.batch());
     expect(lost.executor.status().stateVersion).toBe(1);
-    expect(lost.machine.state.prices.get("item 3")).toEqual({ amount: 3 });
+    expect(restored(shop(1, 0), lost.machine).state.prices.get("item 3")).toEqual({ amount: 3 });
     const [follower, successor] = [0, 1].map(() => new LocalLeader(v2, restored(v2, lost.machine)));
     const applied = lost.log.length;
     follower?.apply(lost.settle().log.slice(applied));
@@ -437,8 +437,8 @@ describe("migrations", () => {
       expect(each?.machine.state.prices.get("item 3")).toEqual({ amount: 300 });
   });
 
-  test("a migration waits for every member, and a command that needs it says so", async () => {
-    const v2 = shop(2, 0, { 2: (state) => (state.history = []) });
+  test("a version without a migration waits for every member, and a failing command says so", async () => {
+    const v2 = shop(2, 0);
     const members = [
       { name: "held", code: { version: 2, allowed: 1 } },
       { name: "down", code: null as { version: number; allowed: number } | null },
@@ -446,25 +446,25 @@ describe("migrations", () => {
     ];
     const leader = new LocalLeader(v2, replayed(v2, new LocalLeader(shop(1, 1)).settle().log), { members: () => members });
     await expect(leader.client.note("x")).rejects.toThrow(
-      "still has version 1, because the next migration is waiting for held, down, old",
+      "still has version 1, because the next version is waiting for held, down, old",
     );
     for (const member of members) {
       expect(await leader.client.stateVersion()).toBe(1);
       member.code = { version: 2, allowed: 2 };
     }
-    expect(await leader.client.note("x")).toBe(1);
+    expect(await leader.client.stateVersion()).toBe(2);
   });
 
   test.each<[string, (state: Prices) => unknown, RegExp]>([
     ["throws", (state) => state.history?.length ?? (state.history as string[]).length, /TypeError.*versioned\.slow\.test\.ts/],
     ["returns a new state", (state) => ({ ...state, history: [] }), /it both modified the state and returned another/],
     ["stores a function", (state) => Object.assign(state, { history: () => 1 }), /state\.history is the function/],
-  ])("a migration that %s changes nothing, and commands continue", async (_, mistake, message) => {
+  ])("a migration that %s changes nothing, and fails commands", async (_, mistake, message) => {
     for (const size of [10, 10_000]) {
       const v2 = shop(2, 0, { 2: (state) => toCents(state) ?? mistake(state) });
       const leader = new LocalLeader(v2, replayed(v2, new LocalLeader(shop(1, size)).settle().log));
-      expect(await leader.client.stateVersion()).toBe(1);
-      expect(leader.machine.state.prices.get("item 3")).toEqual({ amount: 3 });
+      await expect(leader.client.stateVersion()).rejects.toMatchObject({ reason: "migrationFailed", outcome: "not-executed" });
+      expect(restored(shop(1, 0), leader.machine).state.prices.get("item 3")).toEqual({ amount: 3 });
       expect(leader.leader.warnings()).toEqual([expect.stringMatching(message)]);
     }
   });
@@ -505,7 +505,8 @@ describe("conversion", () => {
       migrations: { 2: (state) => (state.count *= 100) },
     });
     expect(() => replayed(cents, [add(1)])).toThrow("this code expects a migrated state");
-    expect(restored(cents, [Buffer.from('{"count":1}')]).state).toEqual({ count: 1 });
+    const converted = new LocalLeader(cents, restored(cents, [Buffer.from('{"count":1}')])).settle();
+    expect(converted.machine.state).toEqual({ count: 100 });
   });
 
   test("after a conversion, the code that replays the old log no longer matters", () => {

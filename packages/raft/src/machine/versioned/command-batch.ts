@@ -88,7 +88,7 @@ export class CommandBatch {
     this.#arena = arena;
     this.#listener = listener;
     this.#pipeline = pipeline;
-    this.#missing = applied.definition.initialKeys.missingFrom(applied.tree.root);
+    this.#missing = applied.definition.initialKeys.missingFrom(applied.tree.draftBase);
     this.#mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
   }
 
@@ -247,12 +247,12 @@ export class CommandBatch {
   /** NaN can be intended. It is not if no argument explains it, and it disappears when the command runs with the missing keys. */
   #checkMissingKeys(work: Work, traces: number): void {
     if (traces === 0 || countTraces([], work.args()) > 0) return;
-    const { outcome } = this.#attempt(work, [], true);
+    const filled = this.#attempt(work, [], true).outcome;
     try {
-      if (!outcome.ok || countTraces(outcome.drafts.changes(), outcome.result) < traces)
+      if (!filled.ok || countTraces(filled.drafts.changes(), filled.result) < traces)
         throw new InvalidValue(`it computed with undefined, because ${describeMissing(this.#missing)}`);
     } finally {
-      outcome.drafts.close(AFTER_ITS_CALL);
+      filled.drafts.close(AFTER_ITS_CALL);
     }
   }
 

@@ -344,7 +344,7 @@ export class Leader implements MachineLeader {
     const { header, definition, tree } = this.#applied;
     if (header.version < definition.versioning.version)
       return `. The state still has version ${header.version}, because the next version is waiting for ${this.waitingFor().join(", ")}`;
-    const missing = definition.initialKeys.missingFrom(tree.root);
+    const missing = definition.initialKeys.missingFrom(tree.draftBase);
     return missing.length === 0 ? "" : `. Note that ${describeMissing(missing)}`;
   }
 }

@@ -211,7 +211,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   #addedKeys(): ReadonlySet<PropertyKey> {
     const isPending = (version: number): boolean => version > this.header.version && version <= this.code.allowed;
     const pending = [...this.definition.versioning.migrations].flatMap(([version, each]) => (isPending(version) ? [each] : []));
-    return keysAddedTo(this.tree.root, pending) ?? this.#refuseRead();
+    return keysAddedTo(this.tree.draftBase, pending) ?? this.#refuseRead();
   }
 
   readonly #refuseRead = (): never => {

@@ -19,6 +19,7 @@ import { LEASE_SIMULATION } from "./lease-simulation.js";
 import { MIGRATION } from "./migration.js";
 import { ON_CALL } from "./on-call.js";
 import { CLOSED_GROUPS } from "./raft-closed-groups.js";
+import { DEPLOYS } from "./raft-deploys.js";
 import { DISCOVERY } from "./raft-discovery.js";
 import { DURABLE } from "./raft-durable.js";
 import { ELECTION } from "./raft-election.js";
@@ -103,6 +104,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SNAPSHOT,
   ...TLS,
   ...VERSIONED,
+  ...DEPLOYS,
   ...SERVER_AUTH,
   ...SERVER_LEASES,
   ...SERVER_LOCKS,

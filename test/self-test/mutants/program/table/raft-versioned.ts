@@ -154,7 +154,7 @@ export const VERSIONED: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/versioned/leader.ts", "sim/versioned/seeds", [
     {
       id: "VP11",
-      title: "a migration starts while commands are unapplied",
+      title: "a version changes while commands are unapplied",
       find: " && !this.#mayChangeVersion();",
       replace: ";",
       caughtBy: { file: "machine/pipeline" },
@@ -175,14 +175,14 @@ export const VERSIONED: readonly Mutant[] = [
     },
     {
       id: "VM07",
-      title: "a migration starts before every member has announced its version",
-      find: " && this.waitingFor().length === 0",
-      replace: " && (header.version > 0 || this.waitingFor().length === 0)",
-      caughtBy: { file: "machine/versioned", test: "a migration waits for every member" },
+      title: "a version without a migration leaves members behind",
+      find: "(header.version > 0 && pendingMigration(this.#applied) !== null)",
+      replace: "header.version > 0",
+      caughtBy: { file: "machine/versioned", test: "a version without a migration waits for every member" },
     },
     {
       id: "VM08",
-      title: "a leader migrates although another member holds the migration back",
+      title: "a version changes although another member holds it back",
       find: "isReady(code?.allowed)",
       replace: "isReady(code?.version)",
       caughtBy: { file: "machine/versioned" },
