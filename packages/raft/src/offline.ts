@@ -112,15 +112,20 @@ export async function sampleData(path: string): Promise<DataSample> {
   return sample.chunk !== null || sample.commands.length > 0 ? sample : await promised(() => sampleDirectory(createDisk(path)));
 }
 
-/** Backs up a stopped node's data directory to a new file. For a host, `group` names the group to back up. */
+/**
+ * Backs up a stopped node's data directory to a new file. For a host, `group` names the group to back up.
+ *
+ * The backup of a sole voter has its whole log. Any other member's log can end with writes that are not known to be committed, but
+ * may have been acknowledged. The call then rejects with a `Refusal`, unless `uncommitted` says whether to include them.
+ */
 export async function backUpDirectory(
   directory: string,
   file: string,
-  options: { readonly uncommitted?: boolean; readonly group?: string | undefined } & ProgressOptions = {},
+  options: { readonly uncommitted?: boolean | undefined; readonly group?: string | undefined } & ProgressOptions = {},
 ): Promise<DirectoryBackup> {
   checkPaths({ directory, file });
   options = readOptions("backUpDirectory", { ...PROGRESS, uncommitted: BOOLEAN, group: STRING }, options);
-  const { uncommitted = false, group } = options;
+  const { uncommitted, group } = options;
   const { disk, name } = locateFile(file);
   const takenAt = new Date().toISOString();
   const nonce = createRandom().nextUint32();
@@ -237,12 +242,12 @@ export async function loadBackup<Machine extends StateMachine>(
 export async function loadDirectory<Machine extends StateMachine>(
   directory: string,
   stateMachine: () => Machine,
-  options: { readonly uncommitted?: boolean } & ProgressOptions = {},
+  options: { readonly uncommitted?: boolean | undefined } & ProgressOptions = {},
 ): Promise<{ readonly machine: Machine } & Pick<DirectoryBackup, "leftOut">> {
   checkPaths({ directory });
   checkFactory(stateMachine);
   options = readOptions("loadDirectory", { ...PROGRESS, uncommitted: BOOLEAN }, options);
-  const { uncommitted = false } = options;
+  const { uncommitted } = options;
   return promised(() => loadFromDirectory(observed(createDisk(directory), options), stateMachine, { uncommitted }));
 }
 

@@ -255,7 +255,7 @@ describe("QUORATE_ENDPOINTS", () => {
 
   it("does not override or reinterpret the source of a backup", async () => {
     const { settings } = await quorate(["backup", "data", "out"], environment);
-    expect(settings).toEqual({ kind: "backup", source: "data", file: "out", uncommitted: false });
+    expect(settings).toEqual({ kind: "backup", source: "data", file: "out" });
     expect((await quorate(["backup", "h:3"], environment)).text).toContain("the file argument is missing");
     expect((await quorate(["backup", "data", "out", "--endpoints", "h:3"])).text).toContain("are both given");
   });

@@ -218,13 +218,12 @@ test("a former member's stale copy of a group does not displace a backup", async
   expect(readdirSync(cwd)).toEqual(before);
 });
 
-test("the export of a crashed store does not omit writes that may have been acknowledged", async () => {
+test("the export of a crashed store has its last acknowledged write", async () => {
   const { cwd, run } = await setUp();
   const store = await closedAtEnd(openStore({ directory: join(cwd, "live") }));
   await store.put("key", "value");
   copyLiveDirectory(join(cwd, "live"), join(cwd, "crashed"));
-  expect(await run("export crashed out.db")).toMatch(/^1 .*may contain acknowledged writes: .*--uncommitted/);
-  expect(await run("export crashed out.db --uncommitted")).toMatch(/^0 .* 1 key, /);
+  expect(await run("export crashed out.db")).toMatch(/^0 .* 1 key, /);
 });
 
 test("without --add, each group moves to the host with the fewest replicas that is up and not yet a member", async () => {

@@ -115,7 +115,7 @@ test("after a majority of the disks is lost, the cluster stops until the named r
   );
   const { directory, host } = survivor.placement;
   const address = `127.0.0.${host}:${deployment.peerPort}`;
-  const flags = ["--name", "recovered", "--peer-address", address, "--bump-revision", "1000000000", "--mark-compacted", "--yes"];
+  const flags = ["--name", "recovered", "--peer-address", address, "--yes"];
   const recovery = deployment.processes.node("recover", CLI, ["recover", directory, ...flags]);
   expect(await recovery.ended, recovery.errors).toEqual({ code: 0, signal: null });
   deployment.start({ directory: `${directory}.recovered`, host });

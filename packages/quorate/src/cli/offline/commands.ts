@@ -65,7 +65,7 @@ export type OfflineCommand = { readonly json?: boolean } & (
       readonly directory: string;
       /** Without a member, the directory is for an embedded or discovered store. */
       readonly cluster: NewClusterArgs | Omit<NewClusterArgs, "name" | "address">;
-      /** Added to the revision, which is then marked as compacted. */
+      /** Replaces the default increase of a store's revision. 0 keeps the revision and the history. */
       readonly bumpRevision?: number;
     }
   | {
@@ -203,6 +203,8 @@ function addBackup(program: Command, take: Take): void {
       if (args.check === true) return take({ kind: "check", file: source, ...asJson(args) });
       if (args.local === true && "keep" in keep)
         throw usage("a backup with --local may be stale, so it must not displace complete ones: remove --keep");
+      if (args.local === true && args.committedOnly === true)
+        throw usage("--local includes entries that are not known to be committed: remove it, or --committed-only");
       const from = sourceOf(backup, source, file, args, "backup");
       if (from.file === STANDARD_OUTPUT && ("keep" in keep || args.json === true))
         throw usage(`${"keep" in keep ? "--keep" : "--json"} cannot be used with - (standard output): remove it, or name a file`);

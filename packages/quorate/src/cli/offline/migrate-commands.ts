@@ -7,7 +7,6 @@ import { checkPeerAddress, type Member, parseCluster, parseWhole, shown } from "
 import {
   addSourceOptions,
   asJson,
-  BUMP_OPTION,
   type BumpArgs,
   bumpOf,
   JSON_OPTION,
@@ -78,7 +77,7 @@ export function addImport(program: Command, take: (command: ImportCommand) => Pr
     .addOption(sameAs("--initial-cluster-token <text>", "--cluster-token", "clusterToken"))
     .option("--initial-advertise-peer-urls <url>", `this member's peer URL (default: as in --cluster, or ${DEFAULT_PEER_URL})`)
     .option("--skip-hash-check", "do not require a valid SHA-256 hash; needed for member/snap/db from an etcd data directory")
-    .option("--bump-revision <amount>", BUMP_OPTION)
+    .option("--bump-revision <amount>", "add this to the revision, if clients have seen revisions that the snapshot lacks")
     .option("--mark-compacted", MARK_OPTION)
     .option("--memory-bytes <n>", "the memory that the member may use (default: the limit of this process, container or machine)")
     .option("--json", JSON_OPTION)

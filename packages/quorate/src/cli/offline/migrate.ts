@@ -25,11 +25,11 @@ function memoryPlan(limit = Number.POSITIVE_INFINITY): MemoryPlan {
 
 export async function importSnapshot(given: ImportCommand, host: OfflineHost): Promise<ExitCode> {
   const command = withNodeNames(given);
-  const { file, directory, name, cluster, token, skipHashCheck, bumpRevision } = command;
+  const { file, directory, name, cluster, token, skipHashCheck, bumpRevision = 0 } = command;
   checkName("--name", name);
   refuseUnlessEtcdSnapshot(file);
   const { maxDataBytes: maxMemoryBytes, quotaBytes } = memoryPlan(command.memoryBytes);
-  const bump = bumpRevision === undefined ? null : new RevisionBump(bumpRevision);
+  const bump = bumpRevision === 0 ? null : new RevisionBump(bumpRevision);
   let machine = new KvMachine();
   let warnings: readonly string[] = [];
   const made = await withProgress(host, (progress) => {
@@ -131,11 +131,7 @@ async function exportFrom(command: ExportCommand, progress: ProgressDisplay): Pr
   if (kind !== "directory") refuseUnlessBackup(source);
   if (await holdsCustomMachine(source)) throw notTheStore(source, "etcd cannot read it; use quorate backup to copy it");
   if (kind === "directory") {
-    const { machine, leftOut } = await loadDirectory(source, newMachine, { uncommitted, onProgress: progress.onProgress });
-    if (leftOut !== null)
-      throw new CommandFailure(
-        `the log from entry ${leftOut.first} to ${leftOut.last} is not known to be committed, but may contain acknowledged writes: export from a running server, or add --uncommitted. To omit those entries, export a backup of the directory`,
-      );
+    const { machine } = await loadDirectory(source, newMachine, { uncommitted, onProgress: progress.onProgress });
     return await convert(machine, file, progress);
   }
   return await convert(await loadBackup(source, newMachine, progress.options), file, progress);

@@ -40,7 +40,7 @@ import { holdsCustomMachine, notTheStore } from "./machine-kind.js";
 import { intoNewDirectory, recordToken } from "./new-directory.js";
 import { type NewCluster, nextSteps, ON_DISK_STEP } from "./next-steps.js";
 import { withProgress } from "./progress.js";
-import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
+import { RevisionBump } from "./revision-bump.js";
 import { isServer, type Source } from "./shared-options.js";
 
 type Command<Kind extends OfflineCommand["kind"]> = Extract<OfflineCommand, { readonly kind: Kind }>;
@@ -145,7 +145,7 @@ function backUpServer(source: Command<"backup">, file: string, host: OfflineHost
 
 async function backUp(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
   const { source, keep, group } = command;
-  const uncommitted = command.uncommitted || command.local === true;
+  const uncommitted = command.local ?? command.uncommitted;
   const file = keep === undefined ? command.file : await nextInSeries(command.file, group);
   // This comes first, because those files may occupy the space that the backup needs.
   const abandoned = await deleteAbandoned(file, keep !== undefined, host.warn);
@@ -158,10 +158,7 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
   }
   if (warning !== undefined) host.warn(warning);
   const lines = [summaryLine(file, backup)];
-  if (leftOut)
-    lines.push(
-      `omitted: ${entriesText(leftOut.first, leftOut.last)}, not known to be committed on this member; pass --uncommitted to include uncommitted entries`,
-    );
+  if (leftOut) lines.push(`omitted: ${entriesText(leftOut.first, leftOut.last)}, not known to be committed on this member`);
   // The new file has been synced, read back and verified by now.
   const deleted = keep === undefined ? undefined : await deleteOlder(file, backup.head, keep);
   for (const each of [...abandoned, ...(deleted ?? [])]) lines.push(`deleted: ${each}`);
@@ -220,16 +217,13 @@ type Rebuilding = Command<"restore" | "recover" | "recoverInPlace">;
 async function checkMachine(command: Rebuilding): Promise<boolean> {
   const source = command.kind === "restore" ? command.file : command.directory;
   const isCustom = await holdsCustomMachine(source);
-  if (isCustom && command.bumpRevision !== undefined)
+  if (isCustom && (command.bumpRevision ?? 0) > 0)
     throw notTheStore(source, "it has no revisions, so omit --bump-revision and --mark-compacted");
   return isCustom;
 }
 
-function bumpOf({ bumpRevision }: Rebuilding, isCustom: boolean, host: OfflineHost): RevisionBump | undefined {
-  if (isCustom) return undefined;
-  if (bumpRevision !== undefined) return new RevisionBump(bumpRevision);
-  host.warn(NO_BUMP_WARNING);
-  return undefined;
+function bumpOf({ bumpRevision }: Rebuilding, isCustom: boolean): RevisionBump | undefined {
+  return isCustom || bumpRevision === 0 ? undefined : new RevisionBump(bumpRevision);
 }
 
 async function restore(command: Command<"restore">, host: OfflineHost): Promise<ExitCode> {
@@ -239,7 +233,7 @@ async function restore(command: Command<"restore">, host: OfflineHost): Promise<
   const cluster = clusterOf(
     "name" in command.cluster ? command.cluster : { ...command.cluster, ...(await memberOf(file, isCustom)) },
   );
-  const bump = bumpOf(command, isCustom, host);
+  const bump = bumpOf(command, isCustom);
   const made = await withProgress(host, (progress) =>
     intoNewDirectory(directory, () => restoreDirectory(file, directory, cluster, bump, progress.options)),
   );
@@ -275,7 +269,7 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
   const plan = await planRecovery(directory, request);
   const isCustom = await checkMachine(command);
   if (!json) for (const line of planLines(plan, into)) host.print(line);
-  const bump = bumpOf(command, isCustom, host);
+  const bump = bumpOf(command, isCustom);
   if (!command.yes && !(await agreed(json ? null : host.ask))) {
     host.print("nothing was done");
     return 1;
@@ -309,7 +303,7 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
   }));
   const isCustom = await checkMachine(command);
   if (!json) for (const line of planLines(plan, directory)) host.print(line);
-  const bump = bumpOf(command, isCustom, host);
+  const bump = bumpOf(command, isCustom);
   const failure = await refuseIfLed(command, member);
   if (failure !== null)
     host.warn(

@@ -1,6 +1,6 @@
 /** The options and arguments that several offline commands have in common. */
 import { existsSync } from "node:fs";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { ConnectAuthOptions, ConnectTlsOptions } from "../../client/index.js";
 import { normalizeAddress, parseAddress } from "../../client/transport/address.js";
 import { MAX_BUMPED_REVISION } from "../../store/index.js";
@@ -25,7 +25,7 @@ export interface BumpArgs {
 }
 
 export const BUMP_OPTION =
-  "add this to the revision, so that revisions and fencing tokens never go backwards; 1000000000 suits most clusters";
+  "add exactly this to the revision, or 0 to keep it (default: raise it by 1000000000, and to at least the Unix time in microseconds)";
 export const MARK_OPTION = "mark all earlier revisions as compacted, so that watchers reload; required with --bump-revision";
 
 /** As in etcdutl, 0 means no bump, and each flag requires the other. */
@@ -36,8 +36,8 @@ export function bumpOf(args: BumpArgs): { readonly bumpRevision?: number } {
       "--bump-revision requires --mark-compacted: without it, watchers would resume and silently miss the lost changes",
     );
   if (bumpRevision === 0 && args.markCompacted === true)
-    throw usage("--mark-compacted requires a --bump-revision above 0, such as --bump-revision 1000000000");
-  return bumpRevision === 0 ? {} : { bumpRevision };
+    throw usage("--mark-compacted requires a --bump-revision above 0: add one, or omit both flags");
+  return args.bumpRevision === undefined ? {} : { bumpRevision };
 }
 
 /** What `backup` and `export` read, and the file that they create. */
@@ -50,7 +50,8 @@ export interface Source {
   readonly directory?: string;
   readonly group?: string;
   readonly file: string;
-  readonly uncommitted: boolean;
+  /** Undefined if the operator has not chosen. */
+  readonly uncommitted?: boolean;
   /** Only for a server. */
   readonly tls?: ConnectTlsOptions;
   readonly auth?: ConnectAuthOptions;
@@ -58,6 +59,7 @@ export interface Source {
 
 export interface SourceArgs extends Partial<ConnectionArgs> {
   readonly uncommitted?: true;
+  readonly committedOnly?: true;
 }
 
 export function addSourceOptions(command: Command, verb: string): Command {
@@ -65,10 +67,13 @@ export function addSourceOptions(command: Command, verb: string): Command {
     "--endpoints <list>",
     `${verb} the first of these servers that responds: host:port,host:port,…; or set QUORATE_ENDPOINTS`,
   );
-  addDataOption(command, () => command.args.length === 1 && !isEndpoint(command.args[0] ?? "")).option(
-    "--uncommitted",
-    "for the directory of a stopped node: include entries that are not known to be committed",
-  );
+  addDataOption(command, () => command.args.length === 1 && !isEndpoint(command.args[0] ?? ""))
+    .option("--uncommitted", "for the directory of a stopped node: include entries that are not known to be committed")
+    .addOption(
+      new Option("--committed-only", "omit those entries, although they may contain acknowledged writes").conflicts(
+        "uncommitted",
+      ),
+    );
   return addLoginOptions(addTlsOptions(command), () => {
     const [source = "", file] = command.args;
     const { check, data } = command.opts<{ readonly check?: true; readonly data?: string }>();
@@ -80,7 +85,7 @@ export function addSourceOptions(command: Command, verb: string): Command {
 export function sourceOf(command: Command, source: string, file: string | undefined, args: SourceArgs, product: string): Source {
   const tls = tlsOf(args);
   const common = {
-    uncommitted: args.uncommitted === true,
+    ...((args.uncommitted ?? args.committedOnly) && { uncommitted: args.uncommitted === true }),
     ...(tls !== undefined && { tls }),
     ...(args.auth !== undefined && { auth: args.auth }),
   };

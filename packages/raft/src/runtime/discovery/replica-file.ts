@@ -94,7 +94,7 @@ export function* openReplicaFile(disk: Disk, random: Random, prefix: string, set
   return state;
 }
 
-function* readReplicaFile(disk: Disk): Task<ReplicaState | null> {
+export function* readReplicaFile(disk: Disk): Task<ReplicaState | null> {
   const bytes = yield* ifThere(readWhole(disk, PATH, MAX_BYTES));
   if (bytes === null) return null;
   const decoded = decoding(() => {

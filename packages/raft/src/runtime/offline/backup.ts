@@ -24,6 +24,7 @@ import {
   newOwner,
   stateOf,
   unsureOf,
+  votesAlone,
   warningOfStaleCopy,
 } from "./source-state.js";
 
@@ -31,8 +32,8 @@ const READ_BYTES = 1024 * 1024;
 
 /** Options for `backUpDirectory`. */
 export interface BackupOptions {
-  /** Also includes entries that are not known to be committed. */
-  readonly uncommitted: boolean;
+  /** Whether to include entries that are not known to be committed. Required if they may contain acknowledged writes. */
+  readonly uncommitted?: boolean | undefined;
   readonly takenAt: string;
   /** The name of one of a host's groups. */
   readonly group?: string | undefined;
@@ -72,8 +73,12 @@ export function* stateInDirectory(
   yield* checkNotSwapping(disk);
   const found = yield* scanDirectory(disk, () => true, options.group);
   const committed = Math.max(found.hardState.commitIndex, newestIntact(found.snapshots)?.lastIncludedIndex ?? 0);
-  checkComplete(found, committed, options);
-  const upTo = options.uncommitted ? endOf(found) : Math.min(endOf(found), committed);
+  const { uncommitted } = options;
+  checkComplete(found, committed, uncommitted === true);
+  // The stored commit index lags behind the acknowledged writes, but a sole voter commits every entry that it has.
+  const isWhole = uncommitted === true || (firstInDoubt(found) === null && (yield* votesAlone(disk, found)));
+  if (!isWhole && uncommitted === undefined) checkNoWriteAfter(found, committed);
+  const upTo = isWhole ? endOf(found) : Math.min(endOf(found), committed);
   const state = stateOf(disk, found, upTo);
   const { owner } = found;
   if (owner === null) throw new Refusal(`${disk.location} contains no node data: there is nothing to back up`);
@@ -86,14 +91,37 @@ export function* stateInDirectory(
  * Throws a Refusal if the backup would lack a committed or requested entry. A recovering member no longer knows what was
  * committed, so any unreadable entry counts.
  */
-function checkComplete(found: ScannedDirectory, committed: Index, { uncommitted }: Pick<BackupOptions, "uncommitted">): void {
+function checkComplete(found: ScannedDirectory, committed: Index, uncommitted: boolean): void {
   checkSource(found);
-  const unreadable = unsureOf(found)?.first ?? firstUnreadable(found);
+  const unreadable = firstInDoubt(found);
   if (unreadable === null || !(uncommitted || found.hardState.recovering === true || unreadable <= committed)) return;
   throw new Refusal(
     `${found.location}: entry ${unreadable} cannot be read (run quorate log verify for details), so the backup would ` +
       "lack it and all later entries: back up another member. If there is none, " +
       (found.group === GROUP ? "use quorate recover to keep the readable data" : "restore an earlier backup"),
+  );
+}
+
+function firstInDoubt(found: ScannedDirectory): Index | null {
+  return unsureOf(found)?.first ?? firstUnreadable(found);
+}
+
+/** Throws a Refusal if the log may have a write after `committed`. Only the caller can choose between losing and including it. */
+function checkNoWriteAfter(found: ScannedDirectory, committed: Index): void {
+  const unreadable = firstInDoubt(found);
+  const last = endOf(found);
+  const hasWrite = found.entries.some(
+    ({ index, type }) => index > committed && index <= last && (type === "command" || type === "session"),
+  );
+  if (unreadable === null && !hasWrite) return;
+  const omit = "uncommitted: false (--committed-only) to omit";
+  const problem =
+    unreadable === null
+      ? `Use a running member, or pass uncommitted: true (--uncommitted) to include those entries, or ${omit} them`
+      : `Entry ${unreadable} cannot be read (run quorate log verify for details), so use another member, or pass ${omit} those entries`;
+  throw new Refusal(
+    `${found.location}: the entries after ${committed} are not known to be committed, but may contain acknowledged writes. ${problem}`,
+    { reason: "missingOption", option: "uncommitted" },
   );
 }
 

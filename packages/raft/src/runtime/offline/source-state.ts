@@ -1,15 +1,18 @@
 /** Extracts the state to carry over from an old data directory: its latest intact snapshot and the entries after it. */
 
+import { isSoleVoter } from "../../core/membership/quorum.js";
 import { type Entry, type Index, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
 import { shown } from "../api/given-options.js";
 import { NUMERIC_OPTIONS } from "../api/options.js";
 import { clusterIdOf } from "../cluster-id.js";
+import { readReplicaFile } from "../discovery/replica-file.js";
 import { eachChunk, positionOf } from "../group/snapshots/snapshot-file.js";
 import { readGroupFile } from "../host/lifecycle/group-files.js";
 import { hasStandIn } from "../host/list/stand-in.js";
 import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
 import { listFolder } from "../log/read.js";
+import { memberId } from "../member-id.js";
 import { type Disk, DiskError, type Random } from "../ports.js";
 import { readBlock } from "../process/block.js";
 import type { Task } from "../task.js";
@@ -100,6 +103,27 @@ function* isClosed(disk: Disk, group: number): Task<boolean> {
     if (error instanceof DiskError) throw error;
     return false;
   }
+}
+
+/**
+ * Whether the member is the only voter, so that its next start would commit its whole log. If a damaged file leaves that open, the
+ * result is false.
+ */
+export function* votesAlone(disk: Disk, { identity, group, configurations, hardState }: ScannedDirectory): Task<boolean> {
+  if (identity === null || hardState.recovering === true) return false;
+  const id = memberId(identity.name, identity.incarnation);
+  const latest = configurations.at(-1)?.configuration;
+  if (latest !== undefined) return isSoleVoter(latest, id);
+  // The initial configuration has no entry. It is in the group's file, in discovery's file, or follows from the identity.
+  try {
+    if (group !== GROUP) return isSoleVoter((yield* readGroupFile(disk, group)).record.founding, id);
+    const discovered = (yield* readReplicaFile(disk))?.cluster?.initialVoters ?? [];
+    if (discovered.length > 0) return discovered.every(({ name }) => name === identity.name);
+  } catch (error) {
+    if (error instanceof DiskError) throw error;
+    return false;
+  }
+  return identity.founders.length === 0 && identity.joined === null;
 }
 
 /**

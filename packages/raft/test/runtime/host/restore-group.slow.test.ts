@@ -25,6 +25,17 @@ function offlineState(world: RecoveryWorld, name: string, group?: string) {
   return world.finish(stateInDirectory(world.at(name).virtualDisk.mount(), { uncommitted: true, group })).state;
 }
 
+test("the backup of a crashed host needs a choice only for a group that has other voters", () => {
+  const world = new RecoveryWorld("abc");
+  world.fill("a", "alone", 2, ["a"]);
+  world.fill("a", "shared", 2);
+  world.kill("a");
+  const backUp = (group: string) => world.finish(stateInDirectory(world.at("a").virtualDisk.mount(), { group }));
+  const { state, leftOut } = backUp("alone");
+  expect([state.entries.filter(({ type }) => type === "command").length, leftOut]).toEqual([2, null]);
+  expect(() => backUp("shared")).toThrow("may contain acknowledged writes");
+});
+
 describe.each([
   ["in memory", null],
   ["on disk", (_group: string, id: number) => String(id)],

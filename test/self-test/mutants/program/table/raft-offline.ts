@@ -90,8 +90,42 @@ export const OFFLINE: readonly Mutant[] = [
     {
       id: "OF12",
       title: "a backup is taken from a directory that has lost committed data",
-      find: "  checkComplete(found, committed, options);\n",
+      find: "  checkComplete(found, committed, uncommitted === true);\n",
       replace: "",
+    },
+    {
+      id: "OF30",
+      title: "a backup omits writes that may have been acknowledged, without being told to",
+      find: "if (!isWhole && uncommitted === undefined) checkNoWriteAfter(found, committed);",
+      replace: "",
+      caughtBy: { file: "runtime/offline/backup-end" },
+    },
+    {
+      id: "OF31",
+      title: "the backup of a sole voter stops at the stored commit index",
+      find: "const upTo = isWhole ?",
+      replace: "const upTo = uncommitted ?",
+      caughtBy: { file: "runtime/offline/backup-end" },
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/cli/offline/revision-bump.ts", "cli/revision-bump", [
+    {
+      id: "OF32",
+      title: "a second restore of a backup reuses the revisions of the first",
+      find: "Math.max(from + MIN_INCREASE, Date.now() * 1000)",
+      replace: "from + MIN_INCREASE",
+    },
+    {
+      id: "OF33",
+      title: "a restore on a machine whose clock is behind reuses the lost revisions",
+      find: "Math.max(from + MIN_INCREASE,",
+      replace: "Math.max(from + 1,",
+    },
+    {
+      id: "OF34",
+      title: "a restore replaces data that may be a custom machine's with an empty store",
+      find: "from === 1 && machine.members.size === 0",
+      replace: "from === 0",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/offline/found-log.ts", "runtime/offline/scan-log", [
