@@ -22,7 +22,7 @@ async function obey(order: Order): Promise<Answer> {
       await fill(node, order.pieces);
       return { type: "done" };
     case "add":
-      await node.membership.add({ name: order.id, address: order.address }, { timeoutMs: 600_000 });
+      await node.membership.add({ name: order.id, address: order.address }, { timeoutMs: 600_000, force: true });
       return { type: "done" };
     case "report": {
       const { state } = node.status();

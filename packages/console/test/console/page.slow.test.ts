@@ -183,6 +183,9 @@ describe.skipIf(chromiumMissing)("the console", () => {
     await press(page, "Add member…");
     await page.getByLabel("Peer address").fill(address);
     await press(page, "Add");
+    await shows(page, "Restart a with join: true");
+    await page.getByLabel("learner").check();
+    await press(page, "Add");
     await shows(page, `${address} is joining`);
     await page.locator(".members").getByRole("button", { name: address }).click();
     await press(page, "Remove…");

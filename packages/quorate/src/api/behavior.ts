@@ -11,6 +11,8 @@ export interface Behavior {
   readonly strictCheck: StrictCheck | null;
   /** Whether gRPC health reports NOT_SERVING without a leader. etcd's does not. */
   readonly healthNeedsLeader: boolean;
+  /** Whether every membership change has `force`. etcd adds voters to a sole initial member without a restart. */
+  readonly forcesChanges: boolean;
 }
 
 export const DEFAULT_BEHAVIOR: Behavior = {
@@ -18,4 +20,5 @@ export const DEFAULT_BEHAVIOR: Behavior = {
   maxTxnOps: MAX_TXN_OPS,
   strictCheck: null,
   healthNeedsLeader: true,
+  forcesChanges: false,
 };

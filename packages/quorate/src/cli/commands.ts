@@ -119,6 +119,7 @@ For an embedded store or your own state machine, pass the directory of a running
 join: true.
 `;
 
+const FORCE_ADD_OPTION = "add voters even if the only initial member runs without --join";
 const FORCE_OPTION = "on a host: remove a host even if one of the groups loses its quorum";
 
 function addMember(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
@@ -138,6 +139,7 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
   sub("add <host:port>", "Add a voter by its peer address, and wait until it has caught up and can vote.")
     .option("--name <name>", "accept only a node with this name (default: any node at that address)")
     .option("--learner", "add a learner, which receives the log but does not vote")
+    .option("--force", FORCE_ADD_OPTION)
     .action((address: string, args: AddArgs) => act(args, addChange(address, args)));
   sub("remove <name...>", "Remove members in a single change.")
     .option("--force", FORCE_OPTION)
@@ -149,7 +151,7 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
       "--all-groups",
       "on a host: replace one host in every local group, with --add or else the host with the fewest replicas; the timeout applies to each group",
     )
-    .option("--force", FORCE_OPTION)
+    .option("--force", `${FORCE_ADD_OPTION}; ${FORCE_OPTION}`)
     .action((args: ReplaceArgs) => act(args, replaceChange(args)));
   addConnection(member.command("retire <name>"))
     .description("On a host with placement: move all groups off a host, alive or dead, and then remove it.")
@@ -157,9 +159,9 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
     .option("--timeout-ms <n>", "stop waiting after this time, while the retirement continues (default: no limit)")
     .option("--json", "print only the result, as one line of JSON")
     .action(async (name: string, args: RetireArgs) => ended(await actions.member(retireSettings(name, args))));
-  sub("promote <name...>", "Promote learners to voters, waiting until they have caught up.").action(
-    (names: string[], args: MemberArgs) => act(args, namesChange("promote", names)),
-  );
+  sub("promote <name...>", "Promote learners to voters, waiting until they have caught up.")
+    .option("--force", FORCE_ADD_OPTION)
+    .action((names: string[], args: MemberArgs) => act(args, namesChange("promote", names)));
   sub("demote <name...>", "Demote voters to learners.").action((names: string[], args: MemberArgs) =>
     act(args, namesChange("demote", names)),
   );

@@ -103,6 +103,8 @@ export interface ServerExtras extends OpenExtras {
   readonly holdsUntilCaughtUp?: boolean;
   /** If true, host names are checked only if `gateway.allowedHosts` lists some, even on loopback. */
   readonly checksHostsLikeEtcd?: boolean;
+  /** See `Behavior`. */
+  readonly forcesChanges?: boolean;
   /** Receives operator warnings other than the node's events. Defaults to `process.emitWarning`. */
   readonly warn?: (message: string) => void;
   /** Receives the decisions, waits and alarms of discovery. By default, the problems among them go to `warn`. */
@@ -162,7 +164,13 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   let nodeFailed: Promise<string> = opened.failed;
   const started = opened.started.then((node) => {
     const peerTls = options.peerAutoTls === true ? {} : options.peerTls;
-    const backend = new Backend(node, authority, spaceOptions(setup), peerTls, behaviorOf(options));
+    const backend = new Backend(
+      node,
+      authority,
+      spaceOptions(setup),
+      peerTls,
+      behaviorOf(options, extras.forcesChanges === true),
+    );
     setup.backend = backend;
     backend.space.start();
     backend.features.start();

@@ -10,7 +10,7 @@ import { memberCommand } from "../../src/cli/member/member.js";
 import { renderMembers, renderProgress, stageOf } from "../../src/cli/member/view.js";
 import type { ChangeProgress, MembersView, WantedMemberChange } from "../../src/server/http/members/protocol.js";
 import { openServer } from "../../src/server/index.js";
-import { openSingle } from "../server/single.js";
+import { openGrowable } from "../server/single.js";
 
 const ends: (() => Promise<unknown> | undefined)[] = [];
 afterEach(async () => {
@@ -40,7 +40,7 @@ function run(endpoints: readonly string[], change: WantedMemberChange | null, ti
 }
 
 async function real() {
-  const single = await openSingle(true, { electionTimeoutMs: 2000 });
+  const single = await openGrowable({ electionTimeoutMs: 2000 });
   ends.push(() => single.close());
   // A new leader rejects membership changes until its first commit, and not every caller retries.
   await single.server.node.read(() => null);

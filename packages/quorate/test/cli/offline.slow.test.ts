@@ -10,9 +10,6 @@ import { KvMachine } from "../../src/store/index.js";
 
 const NAMES = ["a", "b", "c"] as const;
 const KEYS = 60;
-const NO_BUMP_WARNING: unknown = expect.stringMatching(
-  /^quorate: warning: without --bump-revision and --mark-compacted [^\n]*\n$/,
-);
 
 let processes: Processes;
 let folder: string;
@@ -167,6 +164,17 @@ describe("log", () => {
   });
 });
 
+it("the backup of a crashed member of several fails until the operator chooses what to do with its last writes", async () => {
+  // The stored commit index of the member with the longest log lacks at least the last write.
+  const outcomes = await Promise.all(NAMES.map((name) => quorate("backup", path(name), path(`undecided-${name}`))));
+  const name = NAMES[outcomes.findIndex(({ code }) => code !== 0)] ?? "";
+  const file = path(`undecided-${name}`);
+  expect(outcomes.map(({ errors }) => errors).join()).toMatch(/acknowledged writes.*--uncommitted.*--committed-only/);
+  expect(existsSync(file)).toBe(false);
+  expect(await quorate("backup", path(name), file, "--committed-only", "--uncommitted")).toMatchObject({ code: 2 });
+  expect((await quorate("backup", path(name), file, "--committed-only")).out).toMatch(/^omitted: entr/m);
+});
+
 describe("recover", () => {
   it("the last survivor of three continues with every acknowledged write, and rejects the old members", async () => {
     const asked = await quorate(
@@ -192,7 +200,7 @@ describe("recover", () => {
       path("new"),
       "--yes",
     );
-    expect(done).toMatchObject({ code: 0, errors: NO_BUMP_WARNING });
+    expect(done).toMatchObject({ code: 0, errors: "" });
     expect(done.out).toMatch(/^kept: .*up to entry \d+ of term \d+/m);
     expect(done.out).toMatch(/^may be lost: .*only the other members held/m);
     expect(done.out).toMatch(/^left behind: {2}a, b\./m);
@@ -227,14 +235,14 @@ describe("recover", () => {
 });
 
 describe("backup and restore", () => {
-  it("a backup of a stopped node is restored as a new cluster, with its revision", async () => {
+  it("a backup of a stopped node is restored as a new cluster, which keeps its revision on request", async () => {
     const file = path("one.backup");
     const taken = await quorate("backup", path("b"), file, "--uncommitted");
     expect(taken).toMatchObject({ code: 0, errors: "" });
     expect(taken.out).toMatch(
       /one\.backup: intact, \d+ bytes: a snapshot up to \d+ \(\d+ bytes\) and \d+ entries, up to \d+ of term \d+; from b in cluster/,
     );
-    expect(await quorate("backup", path("b"), file)).toMatchObject({
+    expect(await quorate("backup", path("b"), file, "--committed-only")).toMatchObject({
       code: 1,
       errors: expect.stringMatching(/a backup never overwrites a file/),
     });
@@ -243,8 +251,8 @@ describe("backup and restore", () => {
     expect(JSON.parse(checked.out)).toMatchObject({ file, name: "b", clusterId: expect.stringMatching(/^[0-9a-f]{32}$/) });
     const target = path("restored");
     const words = ["restore", file, "--name", "r", "--cluster", `r=127.0.0.1:${ports[8]}`, "--data", target];
-    const restored = await quorate(...words);
-    expect(restored).toMatchObject({ code: 0, errors: NO_BUMP_WARNING });
+    const restored = await quorate(...words, "--bump-revision", "0");
+    expect(restored).toMatchObject({ code: 0, errors: "" });
     expect(await quorate(...words)).toMatchObject({ code: 1, errors: expect.stringMatching(/is not empty/) });
     const [, , ...start] = startWords(restored.out);
     const server = serve("r", target, ports[9] ?? 0, start);
@@ -290,7 +298,7 @@ describe("backup and restore", () => {
   }, 120_000);
 });
 
-describe("--bump-revision and --mark-compacted", () => {
+describe("the revision of the new cluster", () => {
   /** Above 32 bits. */
   const BUMP = 2 ** 40;
   const BUMPED = KEYS + 1 + BUMP;
@@ -330,7 +338,7 @@ describe("--bump-revision and --mark-compacted", () => {
     await expect(
       client
         .get("k0")
-        .revision(BUMPED - 1)
+        .revision(revision - 1)
         .string(),
     ).rejects.toThrow(/compacted/);
     client.close();
@@ -342,12 +350,15 @@ describe("--bump-revision and --mark-compacted", () => {
 
   it("restore: revisions only go forward, on the restored member and on one that joins", async () => {
     const [peer = 0, port = 0, otherPeer = 0, otherPort = 0] = await freePorts(4);
-    const restored = await restore("r", peer, "bumped", ...bump(BUMP), "--cluster-token", "bumped");
-    expect(restored).toMatchObject({ code: 0, errors: "", out: expect.stringContaining(`from ${KEYS + 1} to ${BUMPED};`) });
+    const before = Date.now() * 1000;
+    const restored = await restore("r", peer, "bumped", "--cluster-token", "bumped");
+    expect(restored).toMatchObject({ code: 0, errors: "" });
+    const raised = Number(new RegExp(`from ${KEYS + 1} to (\\d+);`).exec(restored.out)?.[1]);
+    expect(raised).toBeGreaterThanOrEqual(before);
     expect(await quorate("log", "verify", path("bumped"))).toMatchObject({ code: 0 });
     const shared = ["--cluster", `r=127.0.0.1:${peer}`, "--cluster-token", "bumped"];
     const first = serve("r", path("bumped"), port, shared);
-    await expectBumped(port, BUMPED);
+    await expectBumped(port, raised);
 
     // A member that was restored on its own, with another value, can't bring its data into the cluster.
     await restore("s", otherPeer, "bumped-less", ...bump(5), "--cluster-token", "bumped");
@@ -356,13 +367,20 @@ describe("--bump-revision and --mark-compacted", () => {
     expect([(await refused.ended).code, refused.errors]).toEqual([1, expect.stringMatching(/belongs to cluster/)]);
 
     const second = serve("s", path("joined"), otherPort, joining);
-    const added = await quorate("member", "add", `127.0.0.1:${otherPeer}`, "--endpoints", `127.0.0.1:${port}`);
-    expect(added).toMatchObject({ code: 0 });
-    await expectBumped(otherPort, BUMPED);
+    const add = ["member", "add", `127.0.0.1:${otherPeer}`, "--endpoints", `127.0.0.1:${port}`];
+    expect(await quorate(...add)).toMatchObject({ code: 1, errors: expect.stringMatching(/Restart r with .*--join.*--force/) });
+    expect(await quorate(...add, "--force")).toMatchObject({ code: 0 });
+    await expectBumped(otherPort, raised);
     {
       await using store = connect({ endpoints: [`127.0.0.1:${otherPort}`] });
-      expect(await store.lock("lock", ({ token }) => Promise.resolve(token))).toBe(BUMPED + 1);
+      expect(await store.lock("lock", ({ token }) => Promise.resolve(token))).toBe(raised + 1);
+      // One key now has revisions that are more than 2^50 apart.
+      expect(await store.put("k0", "new")).toBe(raised + 3);
     }
+    const response = await fetch(`http://127.0.0.1:${port}/v3/kv/range`, { method: "POST", body: `{"key":"${btoa("k0")}"}` });
+    expect(await response.json()).toMatchObject({ kvs: [{ create_revision: "2", mod_revision: String(raised + 3) }] });
+    const again = JSON.parse((await restore("r", 1, "bumped-again", "--json")).out) as { revisionBump: { to: number } };
+    expect(again.revisionBump.to).toBeGreaterThan(raised + 3);
     await Promise.all([stop(first), stop(second)]);
   });
 

@@ -67,7 +67,8 @@ test("other processes can join a store that started alone", async () => {
     cluster,
     directory: join(folder, "joined"),
   });
-  await a.node.membership.add({ address: peerAddress });
+  await expect(a.node.membership.add({ address: peerAddress })).rejects.toThrow("Restart a with join: true");
+  await a.node.membership.add({ address: peerAddress }, { force: true });
   const b = await joining;
   expect(await b.get("greeting")).toBe("hello");
   expect(await b.put("greeting", "hello both")).toBeGreaterThan(token);

@@ -91,7 +91,7 @@ describe.concurrent.each<Partial<StoreOptions>>([{}, { thread: true }, { shared:
     const progress: MembershipProgress[] = [];
     const adding = node.membership.add(
       { name: "b", address },
-      { signal: stop.signal, onProgress: (each) => progress.push(each) },
+      { force: true, signal: stop.signal, onProgress: (each) => progress.push(each) },
     );
     await until(
       () => progress.some(({ committed }) => committed),
@@ -115,7 +115,12 @@ describe.concurrent.each<Partial<StoreOptions>>([{}, { thread: true }, { shared:
     await using store = await open({ cluster: await clusterOf("a") });
     const stop = new AbortController();
     const member = { name: "b", address: (await clusterOf("b")).slice(2) };
-    const adding = store.node.membership.add(member, { signal: stop.signal, onProgress: () => stop.abort(), timeoutMs: 10_000 });
+    const adding = store.node.membership.add(member, {
+      force: true,
+      signal: stop.signal,
+      onProgress: () => stop.abort(),
+      timeoutMs: 10_000,
+    });
     await expect(adding).rejects.toMatchObject({ code: "aborted" });
   });
 

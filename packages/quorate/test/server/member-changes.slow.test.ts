@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { idOfAddress } from "../../src/api/cluster/ids.js";
 import { WireReader, WireWriter } from "../../src/protocol/index.js";
 import { GrpcCode, openServer, type QuorateServer } from "../../src/server/index.js";
-import { type Answer, call, frame, openSingle, type Single } from "./single.js";
+import { type Answer, call, frame, openGrowable, openSingle, type Single } from "./single.js";
 
 interface Member {
   id: bigint;
@@ -24,7 +24,7 @@ let portB: number;
 let other: QuorateServer | null;
 
 beforeEach(async () => {
-  single = await openSingle(true, { electionTimeoutMs: 2000 });
+  single = await openGrowable({ electionTimeoutMs: 2000 });
   folder = mkdtempSync(join(tmpdir(), "quorate-changes-"));
   const [peer = 0, client = 0] = await freePorts(2);
   peerB = `127.0.0.1:${peer}`;
@@ -114,6 +114,14 @@ async function startB(): Promise<QuorateServer> {
   });
   return other;
 }
+
+test("a sole initial member without join refuses a voter, and names the remedy", async () => {
+  await single.close();
+  single = await openSingle();
+  const { code, text: message } = await ask("MemberAdd", request({ add: [`http://${peerB}`] }));
+  expect([code, message]).toEqual([GrpcCode.FAILED_PRECONDITION, expect.stringContaining("Restart a with join: true (--join)")]);
+  expect(await list()).toHaveLength(1);
+});
 
 test("the client URL has the actual port if the server listens on port 0", async () => {
   const clientUrls = [`http://127.0.0.1:${single.port}`];

@@ -53,6 +53,14 @@ export async function openSingle(
   return { server, port, directory, cluster, close };
 }
 
+/** A single member that has been restarted with `join`, so that it accepts new voters. */
+export async function openGrowable(more: Partial<ServerOptions> = {}): Promise<Single> {
+  const { server, directory, cluster, close } = await openSingle(true, more);
+  await server.close();
+  const restarted = await openSingle(true, { ...more, directory, cluster, join: true });
+  return { ...restarted, directory, cluster, close: () => restarted.close().then(close) };
+}
+
 /**
  * Waits until the server has published its client URL and its feature version, which it does in the background. Tests that
  * count log entries call this first, so that those two entries do not interfere.

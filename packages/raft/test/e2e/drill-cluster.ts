@@ -222,6 +222,10 @@ export class DrillCluster {
     // A new cluster of hosts starts with an empty directory, so it has to bootstrap once.
     await this.open("a", current, this.#kind !== "host");
     for (const group of this.groups) await this.member("a").host?.restoreGroup(group, this.file(group));
+    if (this.#kind === "host") {
+      await this.stop(["a"]);
+      await this.open("a");
+    }
     for (const name of ["b", "c"]) await this.open(name);
     await this.#change("a", (membership) => membership.add([this.#record("b"), this.#record("c")]));
   }

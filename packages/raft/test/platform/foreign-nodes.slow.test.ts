@@ -84,7 +84,9 @@ test("a former member frees its state machines, and the nodes that the program d
   });
   const names = Array.from({ length: 12 }, (_, index) => `g${index}`);
   for (const name of names) await a.createGroup(name, PATIENT).then((node) => counter.client(node, PATIENT).add());
-  await a.membership.add({ name: "b", address: present(addresses[1], "b") }, PATIENT);
+  const newHost = { name: "b", address: present(addresses[1], "b") };
+  await expect(a.membership.add(newHost)).rejects.toThrow("Restart a with join: true");
+  await a.membership.add(newHost, { ...PATIENT, force: true });
   const replicasOf = (host: typeof a) => host.status().groups.flatMap(({ name, state }) => (state === "running" ? name : []));
   await expect.poll(() => a.status().placement?.settled === true && replicasOf(b).length > 1, { timeout: 60_000 }).toBe(true);
   const held = a.group(replicasOf(b)[0] ?? "") ?? expect.unreachable();

@@ -90,7 +90,10 @@ test("the last survivor of three is recovered, two nodes join it, and a returnin
   expect(await alone.read(({ all }) => [...all])).toEqual(lines);
   await alone.propose(Buffer.from("alone"));
   const joined = [await start("d", ["c"], "d", "new"), await start("e", ["c"], "e", "new")];
-  await alone.membership.add(["d", "e"].map((name) => ({ name, address: addressOf(name) })));
+  await alone.membership.add(
+    ["d", "e"].map((name) => ({ name, address: addressOf(name) })),
+    { force: true },
+  );
   expect(alone.status().voters).toEqual(["c", "d", "e"]);
   const refusals: string[] = [];
   const listen = async (events: AsyncIterable<NodeEvent>): Promise<void> => {

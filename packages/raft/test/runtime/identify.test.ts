@@ -47,6 +47,7 @@ function alone(connected: () => string) {
       warning: (message) => warnings.push(message),
     },
     raft,
+    growth: { refuses: () => false, announceForce() {} },
     electionMicros: 1_000_000,
     driver: { leadership: "a in 2", newRequestId: () => 1, feed: (input) => input(raft, 0) },
     peers: {

@@ -1,4 +1,4 @@
-/** `join` only forbids bootstrapping an empty directory, so it can stay on. A member that needs it says so. */
+/** `join` only forbids bootstrapping an empty directory, so it can stay on. A member that needs it says so, and adds no voter. */
 import { expect, test } from "vitest";
 import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../src/runtime/group/requests.js";
@@ -31,9 +31,9 @@ class Cluster extends VirtualNodes {
     this.until("a write", () => proposal.settled?.result != null);
   }
 
-  change(wanted: Omit<Extract<WantedChange, { kind: "members" }>, "kind">, through = "a"): void {
+  change(wanted: Omit<Extract<WantedChange, { kind: "members" }>, "kind">, through = "a", force = false): void {
     this.write(through);
-    this.result((done) => submitChange(this.node(through).host, { kind: "members", ...wanted }, CHANGE, done));
+    this.result((done) => submitChange(this.node(through).host, { kind: "members", ...wanted }, { ...CHANGE, force }, done));
     this.run(3000);
   }
 
@@ -78,6 +78,28 @@ test("a sole initial member with join does not bootstrap after it has lost its d
   expect(cluster.status("a").voters).toEqual(["a", "b", "c"]);
 });
 
+test.each(["a", "b"])("a sole initial member without join refuses a voter that %s asks for, unless it is forced", (through) => {
+  const cluster = new Cluster("abcd", "a");
+  cluster.change({ addLearners: members("b") });
+  const expectRefused = (wanted: Parameters<Cluster["change"]>[0]): void => {
+    const { configuration } = cluster.status("a");
+    const message: unknown = expect.stringContaining("Restart a with join: true");
+    expect(() => cluster.change(wanted, through)).toThrow(
+      expect.objectContaining({ code: "invalidArgument", outcome: "not-executed", retry: "never", message }),
+    );
+    cluster.run(3000);
+    expect(cluster.status("a").configuration).toEqual(configuration);
+  };
+  for (const wanted of [{ add: members("c") }, { promote: ["b"] }, { add: members("c"), remove: ["a"] }]) expectRefused(wanted);
+  expect(() => cluster.change({ add: members("b") }, through)).toThrow(expect.objectContaining({ code: "alreadyMember" }));
+  cluster.change({ add: members("c") }, through, true);
+  expectRefused({ promote: ["b"] });
+
+  cluster.restart("a", { join: true });
+  cluster.change({ promote: ["b"], add: members("d") }, through);
+  expect(cluster.status("a").voters).toEqual(["a", "b", "c", "d"]);
+});
+
 test("a sole initial member warns while there are other voters and it lacks join, also after a restart or a replacement", () => {
   const cluster = new Cluster("abc", "a");
   const expectWarning = (count: number): void => {
@@ -88,7 +110,7 @@ test("a sole initial member warns while there are other voters and it lacks join
   };
   cluster.change({ addLearners: members("b") });
   expectWarning(0);
-  cluster.change({ promote: ["b"], add: members("c") });
+  cluster.change({ promote: ["b"], add: members("c") }, "a", true);
   expectWarning(1);
   expect([cluster.status("b").warnings, cluster.status("c").warnings]).toEqual([[], []]);
   cluster.restart("a", {});

@@ -53,7 +53,7 @@ class World {
   change(wanted: WantedChange): void {
     this.write(1);
     let done = false;
-    const asked = { expectedIndex: null, timeoutMs: 60_000, onProgress: null, untilCommitted: false };
+    const asked = { expectedIndex: null, timeoutMs: 60_000, onProgress: null, untilCommitted: false, force: true };
     submitChange(this.nodes.node(this.leader ?? "").host, wanted, asked, (error) => {
       if (error !== null) throw error;
       done = true;

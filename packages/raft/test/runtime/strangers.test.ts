@@ -10,6 +10,7 @@ import { submitChange } from "../../src/runtime/group/requests.js";
 import type { MembershipProgress, PeerHello } from "../../src/runtime/index.js";
 import { memberId, memberName } from "../../src/runtime/member-id.js";
 import { PROTOCOL_VERSION } from "../../src/runtime/wire/handshake.js";
+import { encodeMessage } from "../../src/runtime/wire/messages.js";
 import { encodeNote } from "../../src/runtime/wire/payload.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeHarness } from "./node-harness.js";
@@ -45,7 +46,12 @@ function change(
   wanted: Parameters<typeof submitChange>[1],
   onProgress: ((progress: MembershipProgress) => void) | null = null,
 ): void {
-  submitChange(harness.host, wanted, { expectedIndex: null, timeoutMs: undefined, onProgress, untilCommitted: false }, () => {});
+  submitChange(
+    harness.host,
+    wanted,
+    { expectedIndex: null, timeoutMs: undefined, onProgress, untilCommitted: false, force: true },
+    () => {},
+  );
   harness.clock.run();
 }
 
@@ -64,6 +70,20 @@ const log = (lastIndex: number, wasMember = lastIndex > 0): Uint8Array =>
     peerLog: { lastIndex, lastTerm: lastIndex > 0 ? 1 : 0, recovering: false, priority: 0, wasMember },
   });
 const members = (): readonly string[] => harness.host.running?.raft.configuration.members.map(({ id }) => id) ?? [];
+
+test.each([
+  [14, true],
+  [15, false],
+])("a sole initial member without join exempts only a peer that cannot force a change: version %d", (version, isAdded) => {
+  const d = { ...hello("d", 4n), version };
+  change({ kind: "members", addLearners: [{ name: "d", address: "d:1", incarnation: "0000000000000004" }] });
+  dialed("d", d);
+  const promote = [memberId("d", 4n)];
+  const wanted = { kind: "members", add: [], addLearners: [], promote, demote: [], remove: [] } as const;
+  const term = harness.host.status().currentTerm;
+  hears(d, encodeMessage(0, { type: "ChangeRequest", term, requestId: 1, expectedIndex: null, change: wanted }));
+  expect(harness.host.status().configuration.staged !== null).toBe(isAdded);
+});
 
 describe("a member that was added by its address alone", () => {
   beforeEach(() => {

@@ -107,7 +107,7 @@ export function changeMembers(sandbox: Sandbox, add: readonly string[], remove: 
     ...(remove.length > 0 ? [`remove ${mentionsOf(remove)}`] : []),
   ];
   const wanted = { kind: "members", add: add.map((name) => ({ name, address: firstAddress(name) })), remove } as const;
-  const options = { expectedIndex: null, timeoutMs: CHANGE_TIMEOUT_MS, onProgress: null, untilCommitted: false };
+  const options = { expectedIndex: null, timeoutMs: CHANGE_TIMEOUT_MS, onProgress: null, untilCommitted: false, force: true };
   submit(
     sandbox,
     leader,

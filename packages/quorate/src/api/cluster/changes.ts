@@ -82,7 +82,7 @@ export async function add(call: Call, { peerURLs, isLearner }: MemberAddRequest)
     if (members.some((member) => member.address === address)) throw urlTaken();
     if (call.backend.behavior.strictCheck?.allowsAdding(node) === false) throw call.unstable();
     const options = { expectedIndex: configuration.index, timeoutMs: call.leftMs, waitFor: "committed" } as const;
-    await call.membership.add({ address }, { ...options, learner: isLearner });
+    await call.membership.add({ address }, { ...options, learner: isLearner, force: call.backend.behavior.forcesChanges });
   });
   const added = call.backend.status().members.find((member) => member.address === address);
   // The member was removed again in the meantime.
@@ -122,7 +122,10 @@ export async function promote(call: Call, { ID: id }: MemberPromoteRequest): Pro
   if (!isPermanentLearner(node, member)) throw notLearner();
   if (isUnheard(member)) throw notInSync();
   try {
-    await call.membership.promote(member.name, { timeoutMs: call.leftMs * PROMOTION_SHARE });
+    await call.membership.promote(member.name, {
+      timeoutMs: call.leftMs * PROMOTION_SHARE,
+      force: call.backend.behavior.forcesChanges,
+    });
   } catch (error) {
     if (!(error instanceof RaftError) || error.code !== "timeout") throw error;
     await takeBack(call);
@@ -186,6 +189,7 @@ function mayRemove(node: NodeStatus, name: string): void {
 /** Translates the errors for which etcd has a message specific to membership changes. */
 export function changeError(error: unknown, backendNow: () => Backend): unknown {
   if (!(error instanceof RaftError)) return error;
+  if (error.option === "join") return refusal(GrpcCode.FAILED_PRECONDITION, error.message);
   switch (error.code) {
     case "changePending": {
       const { members, configuration } = backendNow().status();

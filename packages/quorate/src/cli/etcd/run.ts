@@ -83,7 +83,14 @@ async function runMember(
     };
     const server = await openServer(
       { ...options, ...dualStack },
-      { ...extras, clusterId, allowsSharedCa: true, checksHostsLikeEtcd: true, holdsUntilCaughtUp: members.join },
+      {
+        ...extras,
+        clusterId,
+        allowsSharedCa: true,
+        checksHostsLikeEtcd: true,
+        forcesChanges: true,
+        holdsUntilCaughtUp: members.join,
+      },
     );
     try {
       recordMembership(settings, membership);

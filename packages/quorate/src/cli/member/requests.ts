@@ -10,6 +10,7 @@ import { CHANGE_PATH, MEMBERS_PATH } from "../../server/http/members/paths.js";
 import {
   type ChangeLine,
   type ChangeProgress,
+  type ChangeRequest,
   type MembersView,
   parseChangeLine,
   parseMembersView,
@@ -41,10 +42,10 @@ export interface MemberRequests {
   ): Promise<ChangeEnd>;
 }
 
-export function storeRequests(access: MemberAccess): MemberRequests {
+export function storeRequests(access: MemberAccess, force: boolean): MemberRequests {
   return {
     find: (endpoints, timeoutMs) => findMembers(endpoints, timeoutMs, access),
-    change: (endpoint, ...request) => askForChange(endpoint, access, ...request),
+    change: (endpoint, change, timeoutMs, onProgress) => askForChange(endpoint, access, { change, timeoutMs, force }, onProgress),
   };
 }
 
@@ -104,14 +105,13 @@ export type ChangeEnd =
 async function askForChange(
   endpoint: string,
   access: MemberAccess,
-  change: WantedMemberChange,
-  timeoutMs: number,
+  request: ChangeRequest,
   onProgress: (progress: ChangeProgress) => void,
 ): Promise<ChangeEnd> {
   try {
     // The node enforces the timeout. The longer local timeout only guards against an unresponsive connection.
-    const limitMs = timeoutMs + LEADER_TIMEOUT_MS;
-    const { status, body } = await access.request(endpoint, CHANGE_PATH, JSON.stringify({ change, timeoutMs }), limitMs);
+    const limitMs = request.timeoutMs + LEADER_TIMEOUT_MS;
+    const { status, body } = await access.request(endpoint, CHANGE_PATH, JSON.stringify(request), limitMs);
     if (status !== 200) return { refused: (await text(body)).trim() };
     for await (const line of lines(body)) {
       const parsed = parseChangeLine(line);

@@ -9,12 +9,13 @@ export function largestRequestBytes(memory: MemoryPlan): number {
   return Math.min(MAX_REQUEST_BYTES, Math.floor(memory.maxPendingBytes / 2));
 }
 
-export function behaviorOf(options: ServerOptions): Behavior {
+export function behaviorOf(options: ServerOptions, forcesChanges: boolean): Behavior {
   return {
     maxRequestBytes: options.maxRequestBytes ?? DEFAULT_BEHAVIOR.maxRequestBytes,
     maxTxnOps: options.maxTxnOps ?? DEFAULT_BEHAVIOR.maxTxnOps,
     strictCheck: options.strictReconfiguration === true ? new StrictCheck() : null,
     healthNeedsLeader: options.healthNeedsLeader ?? DEFAULT_BEHAVIOR.healthNeedsLeader,
+    forcesChanges,
   };
 }
 

@@ -66,8 +66,8 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
   /**
    * If true, a node with an empty directory does not bootstrap a cluster, and waits to be added with `membership.add`. It does
    * not affect a member that has data, so you can leave it on after the first start. Defaults to true if `id` is not listed in
-   * `cluster`. If `cluster` lists only this node, set it before you add voters. Otherwise the node bootstraps a second cluster
-   * if it loses its disk.
+   * `cluster`. If `cluster` lists only this node, restart the node with it before you add voters. Until then, the node refuses
+   * to add them, because it would bootstrap a second cluster if it lost its disk.
    */
   readonly join?: boolean;
   /**

@@ -207,7 +207,10 @@ export interface ChangeOptions {
   /** Aborts the wait, but does not cancel the change. */
   readonly signal?: AbortSignalLike;
   readonly onProgress?: (progress: MembershipProgress) => void;
-  /** For `host.membership`: removes a host even if one of the groups loses its quorum. Default false. */
+  /**
+   * Adds a voter even if the leader is the only initial member and runs without `join`. With `host.membership`, it also removes a
+   * host even if one of the groups loses its quorum. Default false.
+   */
   readonly force?: boolean;
 }
 
@@ -254,6 +257,7 @@ export interface MembershipProgress {
  * - The change was not made: `changePending`, `termNotCommitted`, `transferring`, `configurationMoved`, `unknownMember`,
  *   `alreadyMember`, `formerMember`, `addressTaken`, `memberTwice`, `noVoterLeft`, `votersNotReady`, `tooManyMembers`,
  *   `nothingToDo`.
+ * - The leader is the only initial member, and must be restarted with `join` before voters are added: `invalidArgument`.
  * - The change may still be in progress, so use `wait` or `cancel`: `timeout`, `aborted`, `leadershipLost`, `resultUnavailable`.
  * - Another call canceled the change: `changeCancelled`.
  */

@@ -5,11 +5,11 @@
  * Every `settle` is called exactly once: synchronously on a refusal, by the driver, at the deadline, or when the node closes or
  * fails. Each `submit` function returns a way to abandon the request, or null if it was settled synchronously.
  */
-import type { Index, Micros, Term } from "../../core/types.js";
+import type { Micros, Term } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
 import { type Executor, migrationFailed, migrationPending } from "../api/executor.js";
 import { invalid, invalidValue, shown } from "../api/given-options.js";
-import type { Consistency, MembershipProgress, MembershipResult, NodeStatus, ReadOptions } from "../api/node.js";
+import type { Consistency, MembershipResult, NodeStatus, ReadOptions } from "../api/node.js";
 import { CALLER, type Standing, standingOf, TIMEOUT, WHILE_STANDING } from "../api/node-call-options.js";
 import { checkAddress, checkName } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
@@ -18,7 +18,7 @@ import type { Stopwatch } from "../api/time-limit.js";
 import { memberName } from "../member-id.js";
 import type { GroupContext } from "./context.js";
 import { type PendingTransfer, type Transfers, transferRefused } from "./leadership/transfers.js";
-import { refusalWithoutCore, type WantedChange } from "./membership/membership.js";
+import { refusalWithoutCore, type SubmitChangeOptions, type WantedChange } from "./membership/membership.js";
 import {
   type GiveUp,
   NO_REPLICA,
@@ -36,8 +36,6 @@ import { sliceLimitOf } from "./shared/time-slices.js";
 import type { StartedGroup } from "./start-group.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
-/** The default is long, because a new member may have a lot to catch up on. */
-const DEFAULT_CHANGE_TIMEOUT_MS = 60_000;
 /** Urgent commands are accepted beyond the limits on pending commands, up to this size for each of their two callers. */
 const URGENT_BYTES = 64 * 1024;
 
@@ -320,16 +318,6 @@ export function submitTransfer(
   return () => transfers.abandon(request);
 }
 
-export interface SubmitChangeOptions {
-  readonly expectedIndex: Index | null;
-  readonly timeoutMs: number | undefined;
-  readonly onProgress: ((progress: MembershipProgress) => void) | null;
-  /** If true, the request completes once the change's first configuration is committed. */
-  readonly untilCommitted: boolean;
-  /** Skips a host's check of its groups. */
-  readonly force?: boolean;
-}
-
 /** `submitChange` for one node. */
 export type SubmitChange = (
   wanted: WantedChange,
@@ -341,7 +329,7 @@ export type SubmitChange = (
 export function submitChange(
   node: RequestTarget,
   wanted: WantedChange,
-  { expectedIndex, timeoutMs, onProgress, untilCommitted }: SubmitChangeOptions,
+  options: SubmitChangeOptions,
   settle: Settle<MembershipResult>,
 ): ((error: RaftError) => void) | null {
   const membership = node.running?.membership ?? null;
@@ -350,7 +338,7 @@ export function submitChange(
   if (membership === null)
     return settleNow(settle, redirected(node, node.isNonMember ? refusalWithoutCore(wanted) : notBootstrapped(node)));
   const finish: typeof settle = (error, result) => settle(error && redirected(node, error), result);
-  return membership.submit(wanted, expectedIndex, timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS, onProgress, finish, untilCommitted);
+  return membership.submit(wanted, options, finish);
 }
 
 /** A host without a replica knows neither the leader nor the members, so those refusals would mislead. */

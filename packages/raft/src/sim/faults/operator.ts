@@ -61,7 +61,15 @@ export class Operator<Machine extends StateMachine> {
     if (isCutOff(asked.name)) coverage.note("changeWhileCutOff");
     const request = { expected: configurationIndex };
     this.#asked.add(request);
-    membership.submit(wanted, request.expected, TIMEOUT_MS, null, (error) => {
+    // A simulated node that has lost its disk always returns with `join`.
+    const options = {
+      expectedIndex: request.expected,
+      timeoutMs: TIMEOUT_MS,
+      onProgress: null,
+      untilCommitted: false,
+      force: true,
+    };
+    membership.submit(wanted, options, (error) => {
       if (error?.outcome === "not-executed") this.#asked.delete(request);
       if (error === null) this.#done(wanted);
       else if (error.outcome === "not-executed") coverage.note("changeRefused");

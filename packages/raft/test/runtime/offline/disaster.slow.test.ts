@@ -146,7 +146,7 @@ test("a cluster that is recovered from any survivor has everything that the surv
     if (made === null && !byBackup) seen.finishedBefore += 1;
     else if (made !== null && made.plan.keptUnknown !== null) seen.keptUnknown += 1;
 
-    const alone = { initialMembers: ["s"] };
+    const alone = { initialMembers: ["s"], join: true };
     cluster.start("s", disaster.virtualDisk("s").mount(), alone);
     cluster.untilLeader(["s"]);
     const kept = [...cluster.operationsOf("s")];

@@ -85,7 +85,7 @@ function restart(name: string, disk: Disk): void {
 
 function change(name: string, wanted: WantedChange): void {
   let outcome: Error | null | undefined;
-  const options = { expectedIndex: null, timeoutMs: undefined, onProgress: null, untilCommitted: false };
+  const options = { expectedIndex: null, timeoutMs: undefined, onProgress: null, untilCommitted: false, force: true };
   submitChange(present(cluster.nodes.get(name), name).host, wanted, options, (error) => {
     outcome = error;
   });

@@ -152,8 +152,30 @@ export const MEMBERS: readonly Mutant[] = [
     {
       id: "MB62",
       title: "a sole initial member that would bootstrap again after the loss of its disk does not warn",
-      find: "options.cluster.length !== 1",
-      replace: "options.cluster.length !== 0",
+      find: "if (!wouldBootstrapAgain(this.#group)) return false;",
+      replace: "if (wouldBootstrapAgain(this.#group)) return false;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/membership/sole-initial-member.ts", "runtime/join", [
+    {
+      id: "MB70",
+      title: "a sole initial member without join promotes a learner",
+      find: "change.add.length + change.promote.length > 0",
+      replace: "change.add.length > 0",
+    },
+    {
+      id: "MB71",
+      title: "one forced change lets a member's later changes pass too",
+      find: "each.from === from && each.requestId === requestId",
+      replace: "each.from === from",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/peers/incoming-messages.ts", "runtime/join", [
+    {
+      id: "MB72",
+      title: "a sole initial member without join adds a voter if another member forwards the change",
+      find: 'if (message.type === "ChangeRequest" && growth.intercept(from, message)) return;',
+      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-takeover.ts", "runtime/machine-factory", [

@@ -41,7 +41,7 @@ function isFromWebPage(headers: Metadata): boolean {
   return metadataValue(headers, "origin") !== undefined || type !== "application/json";
 }
 
-function changeWithProgress(backend: Backend, { change, timeoutMs }: ChangeRequest): StreamedBody {
+function changeWithProgress(backend: Backend, { change, timeoutMs, force = false }: ChangeRequest): StreamedBody {
   return async (write, signal) => {
     const say = (line: ChangeLine): void => write(`${JSON.stringify(line)}\n`);
     try {
@@ -50,6 +50,7 @@ function changeWithProgress(backend: Backend, { change, timeoutMs }: ChangeReque
       const { configurationIndex } = await makeChange(backend.node.membership, change, {
         timeoutMs,
         signal,
+        force: force || backend.behavior.forcesChanges,
         onProgress: (progress) => say({ progress: withSnapshots(progress, backend.status().peers) }),
       });
       say({ done: { configurationIndex } });

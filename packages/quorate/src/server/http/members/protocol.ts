@@ -68,7 +68,11 @@ const wantedChange = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("wait") }),
 ]);
 
-export const changeRequest = z.object({ change: wantedChange, timeoutMs: z.number().positive().max(86_400_000) });
+export const changeRequest = z.object({
+  change: wantedChange,
+  timeoutMs: z.number().positive().max(86_400_000),
+  force: z.boolean().optional(),
+});
 
 const progress = z.object({
   configurationIndex: index,

@@ -27,6 +27,7 @@ import type { GroupContext, GroupPeers } from "../context.js";
 import type { Driver } from "../driver.js";
 import { notExecuted, type Settle, settleNow, unknownOutcome } from "../outcomes.js";
 import { conflictIn, type LocalView, nameClashIn, obstacleTo } from "./advice.js";
+import { type GrowthGuard, joinRequired } from "./sole-initial-member.js";
 
 /** A requested change, in terms of member names. Omitted lists are empty. */
 export type WantedChange =
@@ -43,6 +44,16 @@ export type WantedChange =
   | { readonly kind: "leases"; readonly on: boolean }
   /** Changes nothing, and waits for the change in progress to finish. */
   | { readonly kind: "wait" };
+
+export interface SubmitChangeOptions {
+  readonly expectedIndex: Index | null;
+  readonly timeoutMs: number | undefined;
+  readonly onProgress: ((progress: MembershipProgress) => void) | null;
+  /** If true, the request completes once the change's first configuration is committed. */
+  readonly untilCommitted: boolean;
+  /** See `ChangeOptions`. */
+  readonly force?: boolean;
+}
 
 interface Pending {
   readonly wanted: WantedChange;
@@ -65,6 +76,7 @@ interface Pending {
 export interface MembershipParts {
   readonly group: Pick<GroupContext, "blocker" | "leader" | "mayReturn" | "number" | "timers" | "warning">;
   readonly raft: Raft;
+  readonly growth: Pick<GrowthGuard, "announceForce" | "refuses">;
   readonly electionMicros: Micros;
   readonly driver: Pick<Driver, "leadership" | "newRequestId" | "feed">;
   readonly peers: Pick<GroupPeers, "connectedAs" | "handshakeAt" | "reaches">;
@@ -72,6 +84,8 @@ export interface MembershipParts {
   readonly moved: () => readonly Moved[];
 }
 
+/** The default is long, because a new member may have a lot to catch up on. */
+const DEFAULT_TIMEOUT_MS = 60_000;
 const PROGRESS_MICROS = 500_000;
 /** The maximum number of peers whose reports are remembered. This is far above any cluster size. */
 const MAX_PEERS = 64;
@@ -108,35 +122,34 @@ export class MembershipWork {
   /** Returns a function that stops waiting without cancelling the change, or null if the change was refused immediately. */
   submit(
     wanted: WantedChange,
-    expectedIndex: Index | null,
-    timeoutMs: number,
-    onProgress: ((progress: MembershipProgress) => void) | null,
+    { expectedIndex, timeoutMs = DEFAULT_TIMEOUT_MS, onProgress, untilCommitted, force = false }: SubmitChangeOptions,
     settle: Settle<MembershipResult>,
-    untilCommitted = false,
   ): ((error: RaftError) => void) | null {
-    const { group, raft } = this.#parts;
+    const { group, raft, growth } = this.#parts;
     const change = wanted.kind === "wait" ? null : resolve(raft.configuration, wanted);
     if (typeof change === "string") return settleNow(settle, refusalError(change, group.leader()));
     const clash = wanted.kind === "members" ? nameClashIn(this.#view, wanted.add ?? [], wanted.remove ?? []) : null;
     if (clash !== null) return settleNow(settle, refusalError("alreadyMember", group.leader(), clash));
+    if (change !== null && !force && growth.refuses(change)) return settleNow(settle, joinRequired(raft.id));
     const timer = group.timers.after(Math.round(timeoutMs * 1000), () =>
       this.#finish(pending, timedOut(timeoutMs, this.#delays)),
     );
     const asked = { requestId: null, askedOf: "", index: 0, term: 0, isCommitted: false };
     const pending: Pending = { wanted, settle, onProgress, untilCommitted, timer, ...asked };
     this.#pending.add(pending);
-    if (change !== null) this.#requestChange(pending, change, expectedIndex);
+    if (change !== null) this.#requestChange(pending, change, expectedIndex, force);
     if (this.#pending.has(pending)) this.consider();
     return (error) => this.#finish(pending, error);
   }
 
-  #requestChange(pending: Pending, change: MembershipChange, expectedIndex: Index | null): void {
-    const { driver } = this.#parts;
+  #requestChange(pending: Pending, change: MembershipChange, expectedIndex: Index | null, force: boolean): void {
+    const { driver, growth } = this.#parts;
     driver.feed((raft, now) => {
       if (raft.role === "leader") return this.#placed(pending, raft.changeMembership(now, change, expectedIndex));
       const requestId = driver.newRequestId();
       pending.requestId = requestId;
       pending.askedOf = driver.leadership;
+      if (force) growth.announceForce(requestId);
       if (!raft.forwardChange(now, requestId, change, expectedIndex)) this.#placed(pending, { refusal: "notLeader" });
     });
   }
@@ -161,6 +174,10 @@ export class MembershipWork {
     for (const pending of this.#pending)
       if (pending.requestId === requestId) this.#placed(pending, refusal === null ? { index, term: entryTerm } : { refusal });
     this.consider();
+  }
+
+  refusedWithoutJoin(leader: MemberId, requestId: number): void {
+    for (const pending of this.#pending) if (pending.requestId === requestId) this.#finish(pending, joinRequired(leader));
   }
 
   /** The request could not be sent. */

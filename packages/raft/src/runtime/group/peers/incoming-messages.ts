@@ -8,6 +8,7 @@ import type { GroupContext } from "../context.js";
 import type { Driver } from "../driver.js";
 import type { CodeVersions } from "../machine/code-versions.js";
 import { notifyNonMember } from "../membership/non-members.js";
+import type { GrowthGuard } from "../membership/sole-initial-member.js";
 import type { CatchUp } from "./catch-up.js";
 import type { MemberHosts } from "./member-hosts.js";
 import type { UnsentResponses } from "./unsent-responses.js";
@@ -16,6 +17,7 @@ export interface MessageReceivers {
   readonly raft: Raft;
   readonly driver: Pick<Driver, "received">;
   readonly unsent: Pick<UnsentResponses, "requestedBy">;
+  readonly growth: GrowthGuard;
   readonly catchUp: CatchUp;
   readonly hosts: MemberHosts | null;
   readonly versions: CodeVersions | null;
@@ -23,7 +25,7 @@ export interface MessageReceivers {
 
 export function receiveMessage(
   group: Pick<GroupContext, "hostProcess" | "number">,
-  { raft, driver, unsent, catchUp, hosts, versions }: MessageReceivers,
+  { raft, driver, unsent, growth, catchUp, hosts, versions }: MessageReceivers,
   hello: PeerHello,
   message: Message,
 ): void {
@@ -32,6 +34,7 @@ export function receiveMessage(
   hosts?.replicaRuns(from);
   if (message.type === "RequestPreVote" && (raft.progress.has(from) || raft.leaderId === from))
     hosts?.noteTrouble(from, "campaigning");
+  if (message.type === "ChangeRequest" && growth.intercept(from, message)) return;
   driver.received(from, message);
   // After a restart, a follower may have nothing else to send to a quiescent leader, whose migration waits for its version.
   if (message.type === "Quiesce") versions?.announceTo(from);

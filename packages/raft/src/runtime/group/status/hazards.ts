@@ -6,6 +6,7 @@ import type { Executor } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { GROUP } from "../../log/group-log.js";
 import type { GroupContext } from "../context.js";
+import { wouldBootstrapAgain } from "../membership/sole-initial-member.js";
 import type { StartedGroup } from "../start-group.js";
 
 function joinMissing(name: string): string {
@@ -51,7 +52,7 @@ export class Hazards {
     // Without a leader, a new warning would be reported as the reason why there is none.
     const hasLeader = this.#group.leader() !== null;
     this.warnings = [
-      ...(this.#wouldBootstrapAgain ? [joinMissing(this.#group.options.id)] : []),
+      ...(this.#lacksJoin ? [joinMissing(this.#group.options.id)] : []),
       ...(this.#holdWarning === null ? [] : [this.#holdWarning]),
       ...this.#addressWarnings,
     ].filter((warning) => hasLeader || before.includes(warning));
@@ -72,13 +73,10 @@ export class Hazards {
     });
   }
 
-  /**
-   * If there are several initial members, the others recognize a member that returns without its disk (static-bootstrap.ts). A
-   * sole initial member cannot distinguish that restart from its first start, so the warning must come before the loss.
-   */
-  get #wouldBootstrapAgain(): boolean {
-    const { number, options, running } = this.#group;
-    if (number !== GROUP || options.join || options.cluster.length !== 1 || options.keepsDisk === true) return false;
+  /** The leader refuses to grow such a cluster, but the change may have been forced, or `join` may have been removed since. */
+  get #lacksJoin(): boolean {
+    const { running } = this.#group;
+    if (!wouldBootstrapAgain(this.#group)) return false;
     return running?.raft.configuration.voters.some((id) => id !== running.raft.id) === true;
   }
 }
