@@ -288,6 +288,13 @@ export class Raft {
     return this.#enter(now, leaseHolds) ?? false;
   }
 
+  /** @internal The leader that may hold a lease on this server's promise: "" if a restart has hidden which, and null if none. */
+  leasePromisedTo(now: Micros): MemberId | null {
+    const { leasePromise, silentUntil } = this.#state;
+    if (now < silentUntil) return "";
+    return leasePromise !== null && now < leasePromise.until ? leasePromise.to : null;
+  }
+
   /** When the current lease expires, or null if there is none. A lease can also end early. */
   get leaseUntil(): Micros | null {
     const state = this.#state;

@@ -40,7 +40,7 @@ describe("many groups in one process", () => {
     world.create("b", "orders");
     expect(world.read("a", "orders")).toEqual([1]);
     let removed = false;
-    world.at("c").host.remove("orders", undefined, (error) => {
+    world.at("c").host.remove("orders", {}, (error) => {
       removed = error === null;
     });
     world.until("it is gone everywhere", () => removed && world.hosts.every(({ host }) => [...host.groups].length === 0));
@@ -348,7 +348,7 @@ describe("many groups in one process", () => {
     world.create("a", "two");
     world.run(1000);
     const { host } = world.at("c");
-    world.at("a").host.remove("one", undefined, () => undefined);
+    world.at("a").host.remove("one", {}, () => undefined);
     world.until("c has heard of it", () => host.root.running?.runner.machine.find("one") === null);
     expect(world.at("c").virtualDisk.paths.filter((path) => path.endsWith(".group"))).toHaveLength(2);
     world.kill("c");
@@ -422,7 +422,7 @@ describe("many groups in one process", () => {
       host.create("one", null, 5000, () => undefined);
       world.until("it is in the list", () => (host.root.running?.runner.machine.find("one") ?? null) !== null);
       world.run(after / 2);
-      host.remove("one", 5000, () => undefined);
+      host.remove("one", {}, () => undefined);
       world.run(3000);
       for (const { name, host: each } of world.hosts) expect(each.find("one"), `${name}, ${after / 2} ms later`).toBeNull();
     }
@@ -432,11 +432,12 @@ describe("many groups in one process", () => {
     const world = new VirtualHosts(three);
     world.create("a", "one");
     const { host } = world.at("a");
+    world.until("a is marked", () => host.formats.isOpen);
     let reported: RaftError | null = null;
     host.create("two", null, 5000, (error) => {
       reported = error;
     });
-    host.remove("two", 5000, () => undefined);
+    host.remove("two", {}, () => undefined);
     world.run(10_000);
     expect(reported).toMatchObject({ code: "failed", outcome: "executed" });
   });

@@ -60,7 +60,7 @@ const NODE_CALL_OPTIONS = {
   close: { handOver: BOOLEAN },
   "a route's call": COMMAND,
   createGroup: { ...REQUEST, members: listOf(STRING) },
-  removeGroup: REQUEST,
+  removeGroup: { ...REQUEST, force: BOOLEAN },
   locate: { ...REQUEST, refresh: BOOLEAN },
   retire: { ...REQUEST, onProgress: FUNCTION },
   cancelRetirement: REQUEST,

@@ -113,7 +113,7 @@ export interface RaftHostStatus {
  * and failure detection. Creating or removing a group through any host takes effect on all hosts.
  */
 export interface RaftHost<Machine extends StateMachine = StateMachine> extends AsyncDisposable {
-  /** Creates a group unless one with this name exists, and resolves with the group's node on this host. */
+  /** Creates a group unless one with this name exists, and resolves with the group's node on this host. It waits for a removal of that name. */
   createGroup(name: string, options?: CreateGroupOptions): Promise<RaftNode<Machine>>;
   /**
    * Creates a group from a backup file, with a new `id` and with this host as its only voter, and resolves once the group serves. If
@@ -131,12 +131,15 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   restoreGroup(name: string, file: string): Promise<RaftNode<Machine>>;
   /**
-   * Removes a group with its log and snapshots from all hosts, and frees its name. Resolves once the connected hosts have confirmed
-   * that they will never serve it again, but waits at most an election timeout for that, and warns about hosts that did not confirm.
-   * `timeoutMs` or an abort ends this wait with success. An on-disk state machine's own storage is closed, but not deleted. Rejects
-   * with the reason `groupNotFound` if there is no such group.
+   * Removes a group with its log and snapshots from all hosts, and frees its name. Resolves once so many of its voters have stopped
+   * that it can no longer acknowledge a write or serve a lease read. A timeout names the hosts that it is waiting for. A removal that
+   * has begun continues after a timeout or an abort, and you can call this again to keep waiting. An on-disk state machine's own
+   * storage is closed, but not deleted. Rejects with the reason `groupNotFound` if there is no such group.
+   *
+   * `force` frees the name without waiting for the group to stop. Use it only if the group's voters are permanently lost: any that still
+   * run can acknowledge writes, which are then lost.
    */
-  removeGroup(name: string, options?: Omit<CreateGroupOptions, "members">): Promise<void>;
+  removeGroup(name: string, options?: Omit<CreateGroupOptions, "members"> & { readonly force?: boolean }): Promise<void>;
   /**
    * Returns a group's node on this host, or null if this host does not know the group. On a host without a replica, the node is
    * `joining`, and becomes the replica if the host is added to the group. Until then, the host keeps it only while you do, while a
@@ -362,8 +365,8 @@ export function createHostApi<Machine extends StateMachine>(
       ),
     removeGroup: async (name, options) => {
       checkName("group", name);
-      const { timeoutMs, signal } = optionsOf("removeGroup", options);
-      await promised<true>(host.root, signal, (settle) => host.remove(name, timeoutMs, settle));
+      const { timeoutMs, signal, force } = optionsOf("removeGroup", options);
+      await promised<true>(host.root, signal, (settle) => host.remove(name, { timeoutMs, force }, settle));
     },
     group: (name) => {
       const found = host.find(readOption("the name", STRING, name));

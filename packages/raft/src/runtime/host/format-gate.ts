@@ -40,6 +40,11 @@ export class FormatGate {
     return this.#directory()?.hasDepartureFormats === true;
   }
 
+  /** Whether the cluster is known to be marked, even if this host is not yet. */
+  get isClusterMarked(): boolean {
+    return this.isOpen || this.#hasHeardOfMark;
+  }
+
   /** Rule 2. */
   ignores(from: MemberId, { type }: Message): boolean {
     if (this.isOpen || !WITH_ENTRIES.includes(type)) return false;
@@ -47,10 +52,10 @@ export class FormatGate {
     return this.#hasHeardOfMark;
   }
 
-  /** Returns `isOpen`, after waiting briefly for a mark that is due. */
-  *open(): Task<boolean> {
+  /** Returns `isOpen`, after waiting briefly for a mark that is due, but not beyond `limit`. */
+  *open(limit: Micros = Number.POSITIVE_INFINITY): Task<boolean> {
     const root = this.#root;
-    const deadline = root.clock.now() + electionTimeouts(root, MARK_TIMEOUTS);
+    const deadline = Math.min(limit, root.clock.now() + electionTimeouts(root, MARK_TIMEOUTS));
     while (!this.isOpen && root.isUp && !this.#hasOlderPeer && root.clock.now() < deadline) yield* pause(root);
     return this.isOpen;
   }

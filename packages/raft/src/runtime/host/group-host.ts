@@ -45,6 +45,7 @@ import { GroupCalls } from "./list/group-calls.js";
 import { GroupList } from "./list/group-list.js";
 import { GroupRestorer } from "./list/group-restorer.js";
 import { RemovalConfirmations } from "./list/removal-confirmations.js";
+import { Removals } from "./list/removals.js";
 import { GroupLocator } from "./locating/group-locator.js";
 import { GroupSurveys } from "./locating/group-surveys.js";
 import { knownGroup, locateByName } from "./locating/locate-call.js";
@@ -94,6 +95,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly #phases = new GroupPhases();
   readonly #local: LocalGroups<Machine>;
   readonly #confirmations: RemovalConfirmations;
+  readonly #removals: Removals;
   readonly #reconciler: Reconciler<Machine>;
   readonly #calls: GroupCalls<Machine>;
   readonly #restorer: GroupRestorer<Machine>;
@@ -141,7 +143,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       clock,
       disk,
       onRemoved,
+      onStopped: () => this.#removals.stopped(),
     });
+    const removals = new Removals(root, this.#reconciler.stops);
+    this.#removals = removals;
 
     this.surveys = new GroupSurveys(this);
     this.locator = new GroupLocator(this, this.surveys);
@@ -150,7 +155,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const capacity = new Capacity(this, options.maxGroups);
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
     this.placer = placer;
-    this.#calls = new GroupCalls({ root, local, confirmations, capacity, placer });
+    this.#calls = new GroupCalls({ root, local, formats: this.formats, removals, confirmations, capacity, placer });
     this.#restorer = new GroupRestorer({ root, local, calls: this.#calls, reconciler: this.#reconciler, placer, directory });
     this.#warnings = new HostWarnings(this);
     this.#balancer =
@@ -187,7 +192,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       keep: (group) => this.#local.foreign.keep(group),
       membersChanged: () => warnings().membersChanged(),
       mayPromote: (group) => group === this.root || this.placer.mover.mayPromote(group),
-      warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfOptions() : [])],
+      warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfHost() : [])],
       get reasonToKeepData() {
         return warnings().reasonToKeepData;
       },
@@ -196,14 +201,15 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
   #received(from: MemberId, note: HostNote): void {
     if (note.kind === "removedThrough") this.#confirmations.received(from, note.index);
+    else if (note.kind === "groupsStopped") this.#removals.received(from, note.reports);
     else if (note.kind === "marked") this.formats.received(from);
     else if (note.kind === "placement") this.placer.announcements.received(from, note);
     else this.surveys.received(from, note);
   }
 
-  #warningsOfOptions(): readonly string[] {
+  #warningsOfHost(): readonly string[] {
     const { warning } = this.placer;
-    return warning === null ? [] : [warning];
+    return [...(warning === null ? [] : [warning]), ...this.#removals.warnings];
   }
 
   #stoppedGroups(): readonly number[] {
@@ -214,7 +220,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   /** Called after each turn of a group, and when it stops. */
   #afterTurn(group: Group): void {
     this.routing.review(group);
-    if (group === this.root) return this.#reconciler.review();
+    if (group === this.root) {
+      this.#reconciler.review();
+      return this.#removals.review();
+    }
     this.census.update(group);
     this.placer.mover.compare(group);
     group.hazards.checkHold();
@@ -228,6 +237,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.placer.tick();
     this.#balancer?.tick();
     this.#reconciler.tick();
+    this.#removals.tick();
     this.#confirmations.tick();
     this.locator.tick();
     this.#readiness?.tick();

@@ -60,6 +60,17 @@ export interface GroupReport {
   readonly votersOutgoing: readonly MemberId[];
 }
 
+/** Promises that a host never runs a group again (host/list/removal-verdict.ts). */
+export interface StopReport {
+  readonly group: number;
+  /** Null if the host knows nothing of the group's log. */
+  readonly log: GroupReport | null;
+  /** False if the host may have acknowledged entries that `log` does not cover, as when its log is damaged or was never loaded. */
+  readonly isComplete: boolean;
+  /** The leader that may still hold a lease on the host's promise: "" if that could be any, and null if there is none. */
+  readonly promisedTo: MemberId | null;
+}
+
 /** A host asks the others for all their groups, or for the listed ones. `remaining` counts the reports in later notes. */
 export type SurveyNote =
   | { readonly kind: "groupsRequest"; readonly requestId: number }
@@ -117,6 +128,7 @@ export interface PlacementNote {
 export type HostNote =
   | SurveyNote
   | PlacementNote
+  | { readonly kind: "groupsStopped"; readonly reports: readonly StopReport[] }
   /** The sender's directory is marked against release 0.13.0 (host/format-gate.ts). */
   | { readonly kind: "marked" }
   /** The sender will never again serve a group that was removed at or before this index of the group list. */

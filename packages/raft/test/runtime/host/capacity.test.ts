@@ -12,7 +12,7 @@ import { upTo } from "./recovery-world.js";
 const [A = "", B = "", C = ""] = ["a", "b", "c"].map((name) => memberId(name, 1n));
 
 function hostWith({ groups = 20_000, own = 0, surveyed = 0 }) {
-  const machine = { size: groups, placement: null, find: () => null };
+  const machine = { size: groups, removing: new Map(), placement: null, find: () => null, isTaken: () => false };
   const root = {
     running: { runner: { machine }, raft: { id: A, configuration: { members: [A, B, C].map((id) => ({ id })) } } },
     whenStopped: new Set(),
@@ -136,6 +136,6 @@ test("groups that come and go do not fill a host that is down", () => {
   fleet.run(5000);
   for (const number of upTo(3)) {
     expect(() => fleet.create("a", `g${number}`)).not.toThrow();
-    fleet.result((done) => fleet.at("a").host.remove(`g${number}`, 5000, done));
+    fleet.result((done) => fleet.at("a").host.remove(`g${number}`, {}, done));
   }
 });

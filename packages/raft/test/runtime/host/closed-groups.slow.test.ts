@@ -197,7 +197,7 @@ describe.each(KINDS)("a closed group whose state is %s", (_kind, pathOf) => {
     if (moment !== "closing") world.run(500);
     if (moment === "reopening") world.send("b", "a", OLD_HEARTBEAT);
     if (moment === "down") world.kill("a");
-    world.result((done) => world.at("b").host.remove("g", 20_000, done));
+    world.result((done) => world.at("b").host.remove("g", { timeoutMs: 20_000 }, done));
     if (moment === "down") world.start("a");
     else expect(node.removal?.reason).toBe("groupNotFound");
     world.run(5000);

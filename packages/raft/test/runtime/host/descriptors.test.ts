@@ -48,7 +48,7 @@ function start(room: number, hosts = ["a"]) {
     world.until("it is open", () => world.at("a").opened || world.at("a").refusal !== null);
     expect(world.at("a").refusal).toBeNull();
   };
-  const remove = (name: string) => world.result((done) => world.at("a").host.remove(name, 5000, done));
+  const remove = (name: string) => world.result((done) => world.at("a").host.remove(name, {}, done));
   return { world, descriptors, status, namesIn, restart, remove };
 }
 

@@ -144,14 +144,14 @@ test("a host that was rolled back to before it joined does not open the group wi
 test("a new group does not adopt the database of a removed one, and its caller is told why", () => {
   const world = new RecoveryWorld("a", (group) => group);
   world.fill("a", "g", 3);
-  world.result((done) => world.at("a").host.remove("g", undefined, done));
+  world.result((done) => world.at("a").host.remove("g", {}, done));
   expect(() => world.create("a", "g")).toThrow("include the group's id in its path");
 });
 
 test.each([false, true])("a host that refuses a group's database does not count as its voter (restarted: %s)", (restarts) => {
   const world = new RecoveryWorld("abcd", (group) => group);
   world.fill("c", "g", 3, ["c"]);
-  world.result((done) => world.at("a").host.remove("g", undefined, done));
+  world.result((done) => world.at("a").host.remove("g", {}, done));
   world.fill("a", "g", 2, ["a", "b", "c"]);
   if (restarts) world.restart("c");
   world.run(3000);
@@ -174,10 +174,11 @@ test("a host that cannot write a group's file does not count as its voter", () =
 });
 
 test.each(["a", "e"])("neither a stale message nor a lookup revives a removed group that last ran on %s", async (last) => {
-  const fleet = new Fleet("abcde", 1);
+  // A removal in one step, which the replayed list lacks entirely.
+  const fleet = new Fleet("abcde", 1, { older: new Set("b") });
   if (last === "e") fleet.move("a", "g0", { add: "e" });
   const { number } = fleet.node(last, "g0");
-  fleet.result((done) => fleet.at("a").host.remove("g0", undefined, done));
+  fleet.result((done) => fleet.at("a").host.remove("g0", {}, done));
   // All unsynced data is lost.
   for (const name of "abcde") fleet.losePower(name, Object.assign(new SeededRandom(1), { below: () => 0 }));
   fleet.start("e");

@@ -7,7 +7,7 @@ const three = ["a", "b", "c"];
 
 function remove(world: VirtualHosts, name: string, group: string): void {
   let isRemoved = false;
-  world.at(name).host.remove(group, 20_000, (error) => {
+  world.at(name).host.remove(group, { timeoutMs: 20_000 }, (error) => {
     if (error !== null) throw error;
     isRemoved = true;
   });
@@ -46,7 +46,7 @@ it("a removed group never returns with an empty log, even if the group list is r
 
 /** Returns whether the group list at the process's next start predated the last removal, which is the usual case. */
 function removedByOlderList(seed: number): boolean {
-  const world = new VirtualHosts(three, { seed });
+  const world = new VirtualHosts(three, { older: new Set("b"), seed });
   world.create("a", "first");
   world.create("a", "second");
   world.create("a", "other");
@@ -163,7 +163,7 @@ it("closing a process while a group starts or stops completes only when all its 
     const { virtualDisk, host } = world.at("b");
     const { operations } = virtualDisk;
     world.at("a").host.create("new", null, 5000, () => undefined);
-    world.at("a").host.remove("old", 5000, () => undefined);
+    world.at("a").host.remove("old", {}, () => undefined);
     if (!world.scheduler.runUntil(() => virtualDisk.operations >= operations + after, 3_000_000)) break;
     const nodes = [...host.groups].map(({ node }) => node);
     let closedAt: number | null = null;

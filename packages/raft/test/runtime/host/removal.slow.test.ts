@@ -13,12 +13,15 @@ import { commandOf, type VirtualHosts } from "./virtual-hosts.js";
 
 const REMOVED = { code: "closed", reason: "groupNotFound", value: "g0", retry: "never" };
 
+/** With a host of release 0.13.0, a removal frees its group at once, and only the confirmations protect the caller. */
+const MIXED = { older: new Set("b") };
+
 /** Returns the names of the hosts that did not confirm. */
 function remove(world: VirtualHosts, via: string, group: string, timeoutMs?: number): string {
   return world.result<string>((done) =>
     world
       .at(via)
-      .host.remove(group, timeoutMs, (error, _true, removed) =>
+      .host.remove(group, { timeoutMs }, (error, _true, removed) =>
         done(error, removed?.unconfirmed.map((id) => id[0]).join("") ?? null),
       ),
   );
@@ -46,7 +49,7 @@ describe("a removed group", () => {
     const fleet = new Fleet("abc", 1);
     const { host } = fleet.at("b");
     const node = fleet.node("b", "g0");
-    fleet.at("a").host.remove("g0", undefined, () => undefined);
+    fleet.at("a").host.remove("g0", {}, () => undefined);
     fleet.until("b has applied it", () => host.root.running?.runner.machine.size === 0);
     expect([host.find("g0"), node.state, host.census.size]).toEqual([null, "closed", 0]);
   });
@@ -116,8 +119,11 @@ describe("a removed group", () => {
     for (const round of upTo(20)) {
       host.create("g", null, undefined, () => undefined);
       fleet.run(round / 4);
-      host.remove("g", undefined, () => undefined);
+      host.remove("g", {}, () => undefined);
     }
+    fleet.run(1000);
+    // A creation that has waited for a removal can come last.
+    host.remove("g", {}, () => undefined);
     fleet.run(1000);
     expect([new Set(overlaps), open.size, leftOn(fleet, "a")]).toEqual([new Set([0]), 0, []]);
   });
@@ -138,8 +144,8 @@ describe("removeGroup", () => {
     expect(fleet.read("c", "g0")).toEqual([2]);
   });
 
-  test("does not wait for a host that is down, and warns about it once for many groups", () => {
-    const fleet = new Fleet("abc", 10);
+  test("does not wait for a host that is down, and warns about it once for many groups that may not have stopped", () => {
+    const fleet = new Fleet("abc", 10, MIXED);
     fleet.kill("c");
     fleet.run(3000);
     const before = fleet.now;
@@ -163,8 +169,8 @@ describe("removeGroup", () => {
     expect(fleet.now - before).toBeCloseTo(seconds, 1);
   });
 
-  test("succeeds if it is aborted, or its host is closed, while it waits", async () => {
-    const fleet = new Fleet("abc", 2);
+  test("succeeds if it is aborted, or its host is closed, while it waits for confirmations", async () => {
+    const fleet = new Fleet("abc", 2, MIXED);
     fleet.at("c").virtualDisk.before = (kind) => (kind === "rename" ? "EIO" : null);
     const [host, abort, before] = [fleet.api("a"), new AbortController(), fleet.now];
     const calls = [host.removeGroup("g0", { signal: abort.signal }), host.removeGroup("g1")];
@@ -179,8 +185,13 @@ describe("removeGroup", () => {
   });
 
   test("is confirmed on a new connection if the note could not be sent", () => {
-    const fleet = new Fleet("abc", 1);
+    const fleet = new Fleet("abc", 1, MIXED);
     const { host, virtualDisk } = fleet.at("c");
+    // The call still waits for b while c reconnects.
+    fleet.at("b").virtualDisk.before = (kind) => {
+      if (kind === "rename") fleet.at("b").virtualDisk.faults.extraSyncMicros = 500_000;
+      return null;
+    };
     virtualDisk.before = (kind, path) => {
       if (kind === "syncDirectory" && path === "groups") fleet.network.reset("c:7000", "a:7000");
       return null;
@@ -189,7 +200,7 @@ describe("removeGroup", () => {
   });
 
   test("binds a host that confirmed before it had written the group's file", () => {
-    const fleet = new Fleet("abc", 0);
+    const fleet = new Fleet("abc", 0, MIXED);
     const { virtualDisk } = fleet.at("c");
     virtualDisk.before = (kind, path) => (kind === "open" && path.endsWith(".group.tmp") ? "EIO" : null);
     fleet.create("a", "g", ["c"]);
@@ -202,8 +213,8 @@ describe("removeGroup", () => {
     expect([...fleet.at("c").host.groups]).toEqual([]);
   });
 
-  test("leaves a quorum that is cut off from most hosts serving, until it hears of the removal", () => {
-    const fleet = new Fleet("abc", 0);
+  test("cannot stop a quorum that is cut off while a host runs release 0.13.0", () => {
+    const fleet = new Fleet("abc", 0, MIXED);
     fleet.create("c", "g", ["c"]);
     const heal = isolate(fleet, "c");
     fleet.run(3000);
@@ -233,7 +244,7 @@ describe("the cleanup", () => {
       if (kind === "syncDirectory" && path === "groups") syncs += 1;
       return null;
     };
-    for (let index = 0; index < 300; index += 1) fleet.at("a").host.remove(`g${index}`, undefined, () => undefined);
+    for (let index = 0; index < 300; index += 1) fleet.at("a").host.remove(`g${index}`, {}, () => undefined);
     expect(timeOf("second")).toBeLessThan(2 * usual);
     fleet.run(1000);
     expect(syncs).toBeLessThan(5);
@@ -254,7 +265,7 @@ describe("the cleanup", () => {
       const isClean = (): boolean => leftOn(world, "a").every((path) => kept.some((folder) => path.startsWith(folder)));
       const confirmed: string[] = [];
       const removeAll = (done: () => void): void => {
-        for (const group of doomed) world.at("a").host.remove(group, undefined, () => confirmed.push(group));
+        for (const group of doomed) world.at("a").host.remove(group, {}, () => confirmed.push(group));
         world.scheduler.schedule(200_000, done);
       };
       wasCut = world.cutPower("a", step, removeAll, step);

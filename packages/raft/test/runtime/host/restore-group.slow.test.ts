@@ -115,7 +115,7 @@ describe.each([
       world.until("the next step", () => outcomes.length > 0 || disk.operations >= limit);
       isLast = outcomes.length > 0;
       if (interruption === "close") world.result((done) => host.close(() => done(null, true)));
-      else host.remove("g", undefined, () => undefined);
+      else host.remove("g", {}, () => undefined);
       world.run(interruption === "close" ? 100 : 3000);
       expect(outcomes).toHaveLength(1);
       if (outcomes[0] !== null) expect(outcomes[0]).toBeInstanceOf(RaftError);
@@ -136,7 +136,7 @@ describe.each([
     };
     const { host, clock } = world.at("a");
     const removed = after(function* () {
-      yield* call((done) => host.remove("g", undefined, done));
+      yield* call((done) => host.remove("g", {}, done));
       yield* perform((done) => clock.setTimer(clock.now() + 100_000, () => done(null)));
     });
     expect(() => world.restore("a", "g", removed)).toThrow(expect.objectContaining({ code: "closed", outcome: "unknown" }));
@@ -192,7 +192,7 @@ test("a restore refuses the database of a removed group, and can be repeated wit
   world.fill("a", "g", 2);
   const backup = world.finish(world.localBackup("a", "g"));
   world.write("a", "g", 3);
-  world.result((done) => world.at("a").host.remove("g", undefined, done));
+  world.result((done) => world.at("a").host.remove("g", {}, done));
   expect(() => world.restore("a", "g", backup)).toThrow("include the group's id in its path");
   path = "empty";
   world.restore("a", "g", backup);
@@ -205,7 +205,7 @@ test.each([0, 2])("another host does not bring the database of a removed group i
   world.fill("b", "g", 2, ["b"]);
   const backup = world.finish(world.localBackup("b", "g"));
   world.write("b", "g", 99);
-  world.result((done) => world.at("a").host.remove("g", undefined, done));
+  world.result((done) => world.at("a").host.remove("g", {}, done));
   world.restore("a", "g", backup);
   submitChange(world.node("a", "g"), { kind: "members", add: [{ name: "b", address: "b:7000" }] }, CHANGE, () => undefined);
   world.run(1000);
@@ -285,7 +285,7 @@ describe("a restore", () => {
     const { host } = world.at("a");
     const snapshot = backup.snapshot ?? expect.unreachable();
     const body: typeof snapshot.body = function* (each) {
-      yield* perform((done) => host.remove("copy", undefined, done));
+      yield* perform((done) => host.remove("copy", {}, done));
       yield* snapshot.body(each);
     };
     const restore = () => world.restore("a", "copy", { ...backup, snapshot: { ...snapshot, body } });
@@ -334,7 +334,7 @@ describe("an offline backup", () => {
     const world = new RecoveryWorld("a");
     world.fill("a", "g", 1);
     world.at("a").virtualDisk.before = (kind, path) => (kind === "rename" && /(2\.group|\.removed)$/.test(path) ? "EIO" : null);
-    world.result((done) => world.at("a").host.remove("g", undefined, done));
+    world.result((done) => world.at("a").host.remove("g", {}, done));
     world.fill("a", "g", 3);
     const { lastLogIndex } = world.node("a", "g").status();
     expect(world.at("a").virtualDisk.paths.filter((path) => path.endsWith(".group"))).toHaveLength(2);

@@ -87,7 +87,7 @@ it("an unrepairable group does not prevent the other groups from opening, and it
     world.kill("a");
   }
   opens(world);
-  world.at("a").host.remove("lost", undefined, (error) => expect(error).toBeNull());
+  world.at("a").host.remove("lost", {}, (error) => expect(error).toBeNull());
   world.until("it is removed", () => world.at("a").host.find("lost") === null);
   world.create("a", "lost");
   world.write("a", "lost", 1);
@@ -125,7 +125,7 @@ it("a group whose file cannot be removed does not block other groups, and is rem
   // Removal renames a group's file to a marker.
   virtualDisk.before = (_kind, _path, renamedFrom) => (renamedFrom === stuck ? "EIO" : null);
   const remove = (name: string): void => {
-    host.remove(name, undefined, (error) => expect(error).toBeNull());
+    host.remove(name, {}, (error) => expect(error).toBeNull());
   };
   remove("stuck");
   world.run(3000);

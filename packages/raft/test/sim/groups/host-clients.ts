@@ -42,6 +42,9 @@ export class HostClients {
   /** Every node that a client has used, with the clock of its process. A client may keep one after its group was removed. */
   readonly #nodes = new Map<NodeHost<Ledger>, VirtualClock>();
 
+  /** The groups that some host has freed. No call that begins afterwards may succeed. */
+  readonly #freed = new Set<number>();
+
   constructor(world: VirtualHosts, count: Count) {
     this.world = world;
     this.count = count;
@@ -57,15 +60,33 @@ export class HostClients {
   }
 
   read(host: string, group: string, random: SeededRandom, consistency = pick(random, CONSISTENCIES)): void {
-    this.#use(host, group, (node) => {
-      const after = this.#observedIn(node.number);
-      const query = ({ commands }: Ledger) => new Map(commands);
-      submitQuery(node, consistency, TIMEOUT_MS, query, (_error, result) => {
-        if (result === null) return;
-        this.count(`${consistency}Read`);
-        this.checkRead(node.number, `a ${consistency} read on ${host}`, after, result.value);
-      });
+    this.#use(host, group, (node) => this.#read(host, node, consistency));
+  }
+
+  #read(host: string, node: NodeHost<Ledger>, consistency: (typeof CONSISTENCIES)[number]): void {
+    const after = this.#observedIn(node.number);
+    const isLate = this.#freed.has(node.number);
+    const query = ({ commands }: Ledger) => new Map(commands);
+    submitQuery(node, consistency, TIMEOUT_MS, query, (_error, result) => {
+      if (result === null) return;
+      if (isLate) this.complain(node.number, `${host} serves a ${consistency} read that began after the group was freed`);
+      this.count(`${consistency}Read`);
+      this.checkRead(node.number, `a ${consistency} read on ${host}`, after, result.value);
     });
+  }
+
+  /** A host has freed a group. It is written and read at once wherever it still runs. Returns whether it does. */
+  freed(group: number): boolean {
+    this.#freed.add(group);
+    const running = this.world.hosts.filter(({ host, clock }) => clock.isAlive && host.nodeOf(group)?.isUp === true);
+    for (const { name, host, clock } of running) {
+      const node = host.nodeOf(group) as NodeHost<Ledger>;
+      clock.asNode(() => {
+        for (const consistency of CONSISTENCIES) this.#read(name, node, consistency);
+        this.#propose(node, 4, () => undefined);
+      });
+    }
+    return running.length > 0;
   }
 
   /** Writes and reads on random hosts for a few seconds, which keeps the group awake, and its lease in use. */
@@ -118,7 +139,9 @@ export class HostClients {
 
   #propose(node: NodeHost<Ledger>, bytes: number, acknowledged: () => void): void {
     const write = this.#newWrite(node.number);
+    const isLate = this.#freed.has(node.number);
     submitProposal(node, commandOf(write.command, bytes), TIMEOUT_MS, (error) => {
+      if (isLate && error === null) this.complain(node.number, "a write that began after the group was freed is acknowledged");
       this.ended(write, error);
       if (error === null) acknowledged();
     });

@@ -127,6 +127,22 @@ export class HostFaults {
     });
   }
 
+  /** Separates some hosts from the others for a few seconds. */
+  split(names: readonly string[], random: SeededRandom): void {
+    const { hosts, network, scheduler } = this.#world;
+    const ms = random.below(6000);
+    this.#report("cut", `${names.join(", ")} are separated from the others for ${ms} ms`);
+    const isCrossing = (from: string, to: string): boolean => names.includes(from) !== names.includes(to);
+    const heals = hosts.flatMap((from) =>
+      hosts.filter((to) => isCrossing(from.name, to.name)).map((to) => network.cut(from.address, to.address)),
+    );
+    const heal = (): void => {
+      for (const each of heals.splice(0)) each();
+    };
+    this.#heals.push(heal);
+    scheduler.schedule(1000 * ms, heal);
+  }
+
   // ---- Disks ----
 
   fillDisk(name: string): void {

@@ -1,11 +1,13 @@
 /**
  * Processes with many groups under random faults: kills, shutdowns, pauses, partitions, power losses, and full or damaged disks.
  * Meanwhile, groups are created, written, read, moved and removed. The world checks Raft's rules in each group, and the clients
- * check their history. This file checks that a removed group stays removed, and that every other group recovers.
+ * check their history. This file checks that a removed group serves no call once its name is free, that it stays removed, and that
+ * every other group recovers.
  */
 
 import type { Configuration } from "../../../src/core/index.js";
 import { submitChange, submitTransfer } from "../../../src/runtime/group/requests.js";
+import type { GroupList } from "../../../src/runtime/host/list/group-list.js";
 import { encodeMessage, type NodeHost } from "../../../src/runtime/index.js";
 import { memberName } from "../../../src/runtime/member-id.js";
 import { folderOf } from "../../../src/runtime/process/group-folders.js";
@@ -27,6 +29,7 @@ export const COUNTED = [
   "created",
   "removed",
   "removalConfirmed",
+  "freedWhileRunning",
   "nameReused",
   "transferred",
   "membersChanged",
@@ -63,6 +66,12 @@ export class RandomHosts {
   /** Follows up on a removal that has just finished, outside any node's turn. */
   #afterRemoval: (() => void) | null = null;
 
+  /** With a host of release 0.13.0, a removal does not wait for its group to stop. */
+  readonly #isMixed: boolean;
+  /** The highest `lastRemoval` that `#checkFreed` has seen. */
+  #lastRemoval = 0;
+  readonly #freed = new Set<number>();
+
   constructor(plan: HostPlan) {
     const { seed, hosts } = plan;
     const random = new SeededRandom(seed, 9);
@@ -70,8 +79,10 @@ export class RandomHosts {
     this.#names = hosts;
     this.#random = random;
     this.#gone = new Map(hosts.map((name) => [name, new Set()]));
+    this.#isMixed = seed % 7 === 0;
     this.world = new VirtualHosts(hosts, {
       seed,
+      older: new Set(this.#isMixed ? "c" : ""),
       ledger: QueriedLedger,
       options: {
         snapshotLogEntries: 5 + random.below(40),
@@ -125,6 +136,7 @@ export class RandomHosts {
     const { world } = this;
     const random = this.#random;
     world.until("the cluster is bootstrapped", () => world.hosts.every(({ host }) => host.root.running !== null), 60_000);
+    world.until("the hosts are marked", () => this.#isMixed || world.hosts.every(({ host }) => host.formats.isOpen));
     for (const step of this.#plan.steps) {
       this.#runTo(step.atMs);
       this.#take(step, new SeededRandom(this.#plan.seed, FIRST_STEP_STREAM + step.number));
@@ -143,10 +155,30 @@ export class RandomHosts {
 
   #runTo(atMs: number): void {
     const { world } = this;
-    while (world.runUntil(() => this.#afterRemoval !== null, Math.max(0, atMs - 1000 * world.now))) {
+    const isDue = (): boolean => this.#afterRemoval !== null || this.#listWithNews() !== undefined;
+    while (world.runUntil(isDue, Math.max(0, atMs - 1000 * world.now))) {
+      this.#checkFreed();
       const follow = this.#afterRemoval;
       this.#afterRemoval = null;
       follow?.();
+    }
+  }
+
+  #listWithNews(): GroupList | undefined {
+    if (this.#isMixed) return undefined;
+    const lists = this.world.hosts.map(({ host }) => host.root.running?.runner.machine);
+    return lists.find((list) => list !== undefined && list.lastRemoval > this.#lastRemoval);
+  }
+
+  /** The promise holds from the moment at which any host frees a name, whether or not the caller is still there. */
+  #checkFreed(): void {
+    const list = this.#listWithNews();
+    if (list === undefined) return;
+    this.#lastRemoval = list.lastRemoval;
+    for (const group of [...this.#numbers.values()].flatMap((numbers) => [...numbers])) {
+      if (this.#freed.has(group) || !list.hasFreed(group)) continue;
+      this.#freed.add(group);
+      if (this.#clients.freed(group)) this.#count("freedWhileRunning");
     }
   }
 
@@ -295,8 +327,9 @@ export class RandomHosts {
   #remove(name: string, group: string, random: SeededRandom): void {
     const { clock, host } = this.world.at(name);
     if (!clock.isAlive) return;
+    if (random.chance(500)) this.#splitOff(group, name, random);
     this.#report("remove", `${name} is asked to remove ${group}`);
-    host.remove(group, 5000, (error, _result, { group: number, unconfirmed } = { group: 0, unconfirmed: [] }) => {
+    host.remove(group, {}, (error, _result, { group: number, unconfirmed } = { group: 0, unconfirmed: [] }) => {
       if (error !== null) return;
       this.#count("removed");
       if (unconfirmed.length === 0) this.#count("removalConfirmed");
@@ -307,6 +340,19 @@ export class RandomHosts {
       });
       this.#afterRemoval = () => this.#followRemoval(group, random);
     });
+  }
+
+  /** Cuts a group's leader and often another host off from the caller, while the group is busy and may be changing its members. */
+  #splitOff(group: string, caller: string, random: SeededRandom): void {
+    const leader = this.#leaderOf(group)?.name;
+    if (leader === undefined || leader === caller) return;
+    this.#clients.read(leader, group, random, "lease");
+    if (random.chance(500)) this.#changeMembers(leader, group, random);
+    const others = this.#names.filter((each) => each !== leader && each !== caller);
+    const names = others.length > 1 ? [leader, pick(random, others)] : [leader];
+    this.world.run(random.below(20));
+    this.#faults.split(names, random);
+    this.#clients.burst(group, random);
   }
 
   #followRemoval(group: string, random: SeededRandom): void {
@@ -377,6 +423,9 @@ export class RandomHosts {
           .join(),
       );
     world.until("all have the same groups", () => new Set(lists()).size === 1, 60_000);
+    world.until("all removals have finished", () =>
+      world.hosts.every(({ host }) => host.root.running?.runner.machine.removing.size === 0),
+    );
     this.#checkSwept();
     for (const record of recordsOn(world.at("a"))) {
       const members = this.#membersOf(record.name);

@@ -187,7 +187,7 @@ export class RandomPlacement {
       );
     } else if (kind === "remove") {
       this.#promises.doom(group);
-      via.host.remove(group, undefined, this.#outcomeOf("groupRemoved", group));
+      via.host.remove(group, {}, this.#outcomeOf("groupRemoved", group));
     }
   }
 
@@ -324,7 +324,7 @@ export class RandomPlacement {
     for (const group of this.#unfinishedRestores) {
       if (this.#promises.promisedGroups.includes(group)) continue;
       this.#promises.doom(group);
-      this.#operator.host.remove(group, undefined, this.#outcomeOf("groupRemoved", group));
+      this.#operator.host.remove(group, {}, this.#outcomeOf("groupRemoved", group));
     }
     for (let round = 0; round < 100; round += 1) {
       this.#observe();

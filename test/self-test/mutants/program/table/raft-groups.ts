@@ -191,6 +191,82 @@ export const GROUPS: readonly Mutant[] = [
       replace: "",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/host/list/removal-verdict.ts", "runtime/host/removal-verdict", [
+    {
+      id: "RS01",
+      title: "a removal ignores the old voters of a joint configuration",
+      find: "isBlocked(voters) && isBlocked(votersOutgoing)",
+      replace: "isBlocked(voters)",
+    },
+    {
+      id: "RS02",
+      title: "a removal ignores the new voters of a joint configuration",
+      find: "isBlocked(voters) && isBlocked(votersOutgoing)",
+      replace: "isBlocked(votersOutgoing.length > 0 ? votersOutgoing : voters)",
+    },
+    {
+      id: "RS03",
+      title: "a removal trusts the last report instead of the newest",
+      find: "newest = laterOf(newest, report.log);",
+      replace: "newest = report.log;",
+    },
+    {
+      id: "RS04",
+      title: "a removal trusts the report of a damaged log",
+      find: "report.isComplete || silent.length === 0",
+      replace: "true",
+    },
+    {
+      id: "RS05",
+      title: "a report without voters counts as blocked",
+      find: "newest.voters.length > 0 ? newest : reportOfUnstarted(record)",
+      replace: "newest",
+    },
+    {
+      id: "RS06",
+      title: "a voter that was removed from the cluster counts as stopped",
+      find: 'if (silent.length === 0) return { is: "lost",',
+      replace: 'if (silent.length === 0) return { is: "stopped",',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/list/removals.ts", "runtime/host/removal-stop", [
+    {
+      id: "RS07",
+      title: "a name is freed while a partitioned leader holds a lease",
+      find: 'if (is === "stopped") stopped.push(group);',
+      replace: 'if (is === "stopped" || is === "leased") stopped.push(group);',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/list/group-calls.ts", "runtime/host/removal-stop", [
+    {
+      id: "RS08",
+      title: "a host that is still starting frees a group without stopping it",
+      find: 'yield* call((done) => submitRead(root, "linearizable", timeoutMs, done));',
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/group-stopper.ts", "runtime/host/removal-stop", [
+    {
+      id: "RS09",
+      title: "a host reports a stop before it is durable",
+      find: "{ report, number: null, remains, freedAt: null }",
+      replace: "{ report, number: ++this.count, remains, freedAt: null }",
+    },
+    {
+      id: "RS10",
+      title: "a group's data is deleted before its name is free",
+      find: "!list.hasFreed(group)) continue;",
+      replace: "!list.hasRemoved(group)) continue;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/lifecycle/reconciler.ts", "runtime/host/removal-stop", [
+    {
+      id: "RS11",
+      title: "a restart forgets which groups a host has stopped",
+      find: "    yield* this.#stopper.load();\n",
+      replace: "",
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/host/list/removal-confirmations.ts", "runtime/host/removal", [
     {
       id: "RM06",

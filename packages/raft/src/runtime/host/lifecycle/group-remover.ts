@@ -1,5 +1,5 @@
 /**
- * Makes the removal of groups permanent. The groups have already stopped serving. They are removed in batches, each of which:
+ * Makes the removal of groups permanent. The groups have already stopped serving, and the list has freed them. They are removed in batches, each of which:
  *
  * 1. waits until none of its groups is being started, or a file could appear after its removal;
  * 2. closes the groups' state machines;
@@ -12,7 +12,7 @@
 import type { Index } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
 import { SLICE_MICROS } from "../../group/shared/time-slices.js";
-import type { Ports } from "../../ports.js";
+import type { Clock, Ports } from "../../ports.js";
 import type { Directory } from "../../process/data-directory.js";
 import { OneByOne, perform, type Task } from "../../task.js";
 import { type Timer, Timers } from "../../timers.js";
@@ -110,7 +110,10 @@ export class GroupRemover {
     const batch = [...this.#pending];
     const through = this.#lastRemoval;
     yield* awaitStart(batch.map(([group]) => group));
-    yield* this.#closeNodes(batch.map(([, { node }]) => node));
+    yield* closeNodes(
+      clock,
+      batch.map(([, { node }]) => node),
+    );
     if (isStopped()) return;
     const withFile = batch.filter(([, { mayHaveFile }]) => mayHaveFile).map(([group]) => group);
     const failures = yield* markers.record(through, withFile);
@@ -118,18 +121,6 @@ export class GroupRemover {
     const [failure] = failures.values();
     if (failure !== undefined) throw failure;
     onRemoved(through);
-  }
-
-  /** Closing a state machine can be slow, so this yields the thread after each time slice. */
-  *#closeNodes(nodes: readonly (Group | null)[]): Task<void> {
-    const { clock } = this.#parts;
-    let sliceEnd = clock.now() + SLICE_MICROS;
-    for (const node of nodes) {
-      node?.close(() => undefined);
-      if (clock.now() < sliceEnd) continue;
-      yield* perform((done) => clock.setImmediate(() => done(null)));
-      sliceEnd = clock.now() + SLICE_MICROS;
-    }
   }
 
   /** The group stays pending until its snapshot store has closed, so that `close` waits for it. */
@@ -141,5 +132,16 @@ export class GroupRemover {
     this.#pending.set(group, { node, mayHaveFile: false });
     if (node === null) sweep();
     else node.close(sweep);
+  }
+}
+
+/** Closing a state machine can be slow, so this yields the thread after each time slice. */
+export function* closeNodes(clock: Clock, nodes: readonly (Group | null)[]): Task<void> {
+  let sliceEnd = clock.now() + SLICE_MICROS;
+  for (const node of nodes) {
+    node?.close(() => undefined);
+    if (clock.now() < sliceEnd) continue;
+    yield* perform((done) => clock.setImmediate(() => done(null)));
+    sliceEnd = clock.now() + SLICE_MICROS;
   }
 }

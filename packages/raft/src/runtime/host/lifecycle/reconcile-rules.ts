@@ -2,7 +2,7 @@
  * Decides what a host must do so that its groups match the group list. reconciler.ts carries out the decisions.
  *
  * 1. A group is removed only if the list has reached its number and lacks it. A name can be reused, a file can be lost, and a marker
- *    says nothing about any one group, so none of them decides.
+ *    says nothing about any one group, so none of them decides. Its data stays until the list has also freed it (group-stopper.ts).
  * 2. No group is opened while a removal marker (removal-markers.ts) is ahead of the list. After a restart, the list is replayed from
  *    an older state, which may include groups whose votes this host has already forgotten.
  * 3. A listed group is opened if the disk has anything of it, because a former member must not forget its log, term or vote. So is

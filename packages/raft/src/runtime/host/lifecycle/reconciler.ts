@@ -1,8 +1,8 @@
 /**
  * Keeps a host's groups in step with the group list, regardless of which host changed it. For each group that may be affected, it asks
  * reconcile-rules.ts for the next step, and records the result as the group's phase (group-phases.ts). group-starter.ts then starts the
- * queued groups. A removed group stops in the turn that applies its removal, and group-remover.ts does the rest. group-closer.ts
- * closes the groups that have moved away.
+ * queued groups. A removed group stops in the turn that applies its removal. group-stopper.ts keeps it stopped until the list frees
+ * it, and group-remover.ts does the rest. group-closer.ts closes the groups that have moved away.
  *
  * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `postponeForDescriptors` follow in either order.
  */
@@ -20,8 +20,9 @@ import type { DescriptorReserve } from "./descriptor-reserve.js";
 import { GroupCloser } from "./group-closer.js";
 import { type GroupRecord, readGroupFiles } from "./group-files.js";
 import { ABSENT, type GroupPhases, hasNode, isClosed, isStarting, OPEN, onDiskIn, type Phase, reportIn } from "./group-phases.js";
-import { GroupRemover, type Remains } from "./group-remover.js";
+import { GroupRemover } from "./group-remover.js";
 import { GroupStarter } from "./group-starter.js";
+import { type DurableStops, GroupStopper, isAboutToLoad, stopReportOf } from "./group-stopper.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import { type LocalView, type Step, stepFor } from "./reconcile-rules.js";
 import type { RemovalMarkers } from "./removal-markers.js";
@@ -41,15 +42,20 @@ interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "dis
   readonly directory: () => Directory | null;
   /** Every removal up to this index of the group list is now durable. */
   readonly onRemoved: (through: Index) => void;
+  /** There are further `stops`. */
+  readonly onStopped: () => void;
 }
 
 export class Reconciler<Machine extends StateMachine> {
   readonly #parts: Parts<Machine>;
   readonly #phases: GroupPhases;
   readonly #starter: GroupStarter<Machine>;
+  readonly #stopper: GroupStopper;
   readonly #remover: GroupRemover;
   readonly #closer: GroupCloser<Machine>;
   readonly #reopenings = new Reopenings();
+  /** The groups that are being removed, and that are stopped once they have loaded their logs. */
+  readonly #stoppedLater = new Set<number>();
   /** The nodes for whose state machines startup had no file descriptors, until `postponeForDescriptors`. */
   #shortOfDescriptors: Group[] = [];
   /** The list at the last review, and how far it had been applied. Null before the first review. */
@@ -63,8 +69,18 @@ export class Reconciler<Machine extends StateMachine> {
     const isStopped = (): boolean => local.isClosed || root.hasStopped;
     const shared = { ...parts, reopenings: this.#reopenings, isStopped, warn: (message: string) => root.warning(message) };
     this.#starter = new GroupStarter({ ...shared, freeName: (name) => this.#remover.freeName(name) });
-    this.#remover = new GroupRemover({ ...shared, awaitStart: (groups) => this.#starter.awaitBatchOf(groups) });
+    const awaitStart = (groups: readonly number[]): Task<void> => this.#starter.awaitBatchOf(groups);
+    const onRemoved = (through: Index): void => {
+      this.#stopper.forgetThrough(through);
+      parts.onRemoved(through);
+    };
+    this.#stopper = new GroupStopper({ ...shared, awaitStart });
+    this.#remover = new GroupRemover({ ...shared, awaitStart, onRemoved });
     this.#closer = new GroupCloser({ ...shared, starter: this.#starter });
+  }
+
+  get stops(): DurableStops {
+    return this.#stopper;
   }
 
   /** Called at startup, before the log is read. Gives a node to each group that has a file and is not closed, and passes it to `find`. */
@@ -72,8 +88,10 @@ export class Reconciler<Machine extends StateMachine> {
     const { disk, local, markers, reserve } = this.#parts;
     const found = yield* readGroupFiles(disk);
     markers.load(found.markers);
+    yield* this.#stopper.load();
+    const files = found.files.filter(({ record }) => !this.#stopper.has(record.group));
     const closed = new Map<number, () => Task<void>>();
-    for (const { record, closedWith } of found.files) {
+    for (const { record, closedWith } of files) {
       this.#phases.enter(
         record.group,
         closedWith === null ? { is: "openUnlisted" } : { is: "closedUnlisted", report: closedWith },
@@ -81,7 +99,7 @@ export class Reconciler<Machine extends StateMachine> {
       if (closedWith !== null) closed.set(record.group, () => local.findClosed(record, find));
     }
     for (const group of found.folders) this.#noteLeftovers(group);
-    const nodes = found.files.filter(({ closedWith }) => closedWith === null).map(({ record }) => local.add(record).node);
+    const nodes = files.filter(({ closedWith }) => closedWith === null).map(({ record }) => local.add(record).node);
     this.#shortOfDescriptors = yield* reserve.findAtStartup(nodes, find);
     return closed;
   }
@@ -98,7 +116,7 @@ export class Reconciler<Machine extends StateMachine> {
   }
 
   #noteLeftovers(group: number): void {
-    if (this.#phases.of(group).is === "absent") this.#phases.enter(group, { is: "stored" });
+    if (this.#phases.of(group).is === "absent" && !this.#stopper.has(group)) this.#phases.enter(group, { is: "stored" });
   }
 
   /** Call this after every turn of group 0, and when it has installed a snapshot. It is cheap if the list has not changed. */
@@ -114,15 +132,30 @@ export class Reconciler<Machine extends StateMachine> {
     const waiting = this.#phases.groupsIn("needed", "stored", "openUnlisted", "closedUnlisted");
     // A list that was restored from a snapshot does not know which groups it has lost, so all are checked.
     const mayBeLost = isSameList ? [] : [...this.#phases.all, ...local.foreign.numbers];
-    const removed = new Map<number, Remains>();
-    for (const group of new Set([...waiting, ...mayBeLost, ...list.takeChanges()])) {
-      const mayHaveFile = onDiskIn(this.#phases.of(group)) === "file";
-      const step = this.#advance(group, list);
+    this.#reconcile(new Set([...waiting, ...mayBeLost, ...list.takeChanges()]), list);
+  }
+
+  #reconcile(groups: Iterable<number>, list: GroupList): void {
+    const { local } = this.#parts;
+    const freed = new Map(this.#stopper.takeFreed(list));
+    for (const group of groups) {
       if (list.hasRemoved(group)) local.foreign.end(group);
-      if (step === "remove") removed.set(group, { node: local.end(group), mayHaveFile });
+      // After a restart, the list may still have a group that this host has stopped.
+      if (this.#stopper.has(group)) continue;
+      const [phase, node] = [this.#phases.of(group), local.get(group)?.node];
+      if (list.isRemoving(group) && isAboutToLoad(phase, node)) {
+        this.#stoppedLater.add(group);
+        continue;
+      }
+      this.#stoppedLater.delete(group);
+      const report = list.isRemoving(group) ? stopReportOf(group, phase, node) : null;
+      const isEnded = this.#advance(group, list) === "remove";
+      const remains = isEnded ? { node: local.end(group), mayHaveFile: onDiskIn(phase) === "file" } : null;
+      if (report !== null) this.#stopper.add(report, remains);
+      else if (remains !== null) freed.set(group, remains);
     }
     local.waiters.settleRemoved();
-    this.#remover.remove(removed, list.lastRemoval);
+    this.#remover.remove(freed, list.lastRemoval);
     this.#starter.schedule();
   }
 
@@ -134,7 +167,7 @@ export class Reconciler<Machine extends StateMachine> {
     // A message can arrive before the first turn of group 0, and only a review finds the groups that have leftovers.
     this.review();
     const list = listOf(this.#parts.root);
-    if (list === "notStarted") return;
+    if (list === "notStarted" || this.#stopper.has(group)) return;
     const phase = this.#phases.of(group);
     if (phase.is === "absent" && this.#phases.count("needed") < MAX_NEEDED) this.#phases.enter(group, { is: "needed" });
     else if (!isClosed(phase) || this.#reopenings.isBackingOff(group, this.#parts.clock.now())) return;
@@ -145,6 +178,8 @@ export class Reconciler<Machine extends StateMachine> {
 
   /** Called once per heartbeat interval. */
   tick(): void {
+    this.review();
+    if (this.#stoppedLater.size > 0 && this.#reviewed !== null) this.#reconcile([...this.#stoppedLater], this.#reviewed.list);
     this.#closer.tick();
   }
 
@@ -193,7 +228,7 @@ export class Reconciler<Machine extends StateMachine> {
 
   /** Calls back once all pending writes have finished. */
   close(done: () => void): void {
-    this.#starter.close(() => this.#remover.close(done));
+    this.#starter.close(() => this.#stopper.close(() => this.#remover.close(done)));
   }
 }
 

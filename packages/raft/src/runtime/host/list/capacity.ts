@@ -50,10 +50,12 @@ export class Capacity {
     const { root } = this.#host;
     const list = listOf(root);
     if (list === "notStarted") return null;
+    // A group counts until it is freed, or removals that cannot finish would pile up.
+    const existing = list.size + list.removing.size;
     // The exact number visits all pending creations, so it is computed only near the limit.
-    if (list.size + this.#pending.size < this.#maxGroups) return null;
+    if (existing + this.#pending.size < this.#maxGroups) return null;
     const unlisted = this.#pending.countMissingFrom(list);
-    const total = list.size + unlisted;
+    const total = existing + unlisted;
     if (total < this.#maxGroups) return null;
     const including = unlisted === 0 ? "" : `, including ${unlisted} whose creation is in progress`;
     return notExecuted("overloaded", `there are already ${total} groups (maxGroups)${including}: remove one, or raise the limit`);

@@ -1,22 +1,27 @@
-/** The calls that change the group list: creating and removing a group. Each proposes one command to group 0, and awaits its effect. */
+/** The calls that change the group list: creating and removing a group. Each proposes a command to group 0, and awaits its effect. */
 import { type Configuration, isPlaceholder, NO_CONFIGURATION } from "../../../core/membership/configuration.js";
-import type { Index, MemberId } from "../../../core/types.js";
+import type { Index, MemberId, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import { invalid } from "../../api/given-options.js";
 import { checkName } from "../../api/options.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../../group/outcomes.js";
 import { deadline, submitProposal, submitRead } from "../../group/requests.js";
+import { call, runTask } from "../../task.js";
+import type { FormatGate } from "../format-gate.js";
 import { listOf, type Root } from "../host-view.js";
 import type { HostedGroup, LocalGroups } from "../lifecycle/local-groups.js";
 import type { Placer } from "../placement/placer.js";
 import type { Capacity } from "./capacity.js";
-import { decodeOutcome, encodeCreate, encodeRemove, type ListOutcome } from "./group-list.js";
+import { decodeOutcome, encodeBeginRemoval, encodeCreate, encodeFree, encodeRemove, type ListOutcome } from "./group-list.js";
 import type { RemovalConfirmations } from "./removal-confirmations.js";
+import type { Interruption, Removals } from "./removals.js";
 
 interface Parts<Machine extends StateMachine> {
   readonly root: Root;
   readonly local: LocalGroups<Machine>;
+  readonly formats: FormatGate;
+  readonly removals: Removals;
   readonly confirmations: RemovalConfirmations;
   readonly capacity: Capacity;
   readonly placer: Pick<Placer, "initialVotersOf">;
@@ -33,6 +38,12 @@ interface Applied {
 export interface Listed {
   readonly group: number;
   readonly isNew: boolean;
+}
+
+export interface RemoveOptions {
+  readonly timeoutMs?: number | undefined;
+  /** Frees the group without waiting for it to stop. */
+  readonly force?: boolean | undefined;
 }
 
 type SettleRemoval = (
@@ -68,7 +79,7 @@ export class GroupCalls<Machine extends StateMachine> {
     const root = this.#root;
     const expiresAt = deadline(root, timeoutMs);
     const steps = new Steps();
-    const remainingMs = (): number => Math.max(1, (expiresAt - root.clock.now()) / 1000);
+    const remainingMs = (): number => this.#msUntil(expiresAt);
     const proposeAndOpen = (leftMs: number | undefined): GiveUp | null => {
       const initial = this.#initialConfigurationOf(name, members);
       if (initial instanceof RaftError) return settleNow(settle, initial);
@@ -90,7 +101,7 @@ export class GroupCalls<Machine extends StateMachine> {
     );
   }
 
-  /** Adds a group to the list, unless its name is there. It will need a replica on each of `hosts`. */
+  /** Adds a group to the list, unless its name is there. It will need a replica on each of `hosts`. A removal of that name is awaited. */
   addToList(
     name: string,
     initial: Configuration,
@@ -98,19 +109,31 @@ export class GroupCalls<Machine extends StateMachine> {
     timeoutMs: number | undefined,
     settle: Settle<Listed>,
   ): GiveUp | null {
-    const { capacity, local } = this.#parts;
+    const { capacity, local, removals } = this.#parts;
     const list = listOf(this.#root);
     // After a restart, a group can be open before the list has it.
-    const isKnown = (list !== "notStarted" && list.find(name) !== null) || local.find(name) !== null;
+    const isKnown = (list !== "notStarted" && list.isTaken(name)) || local.find(name) !== null;
     const endCreation = isKnown ? capacity.reserveExisting(name) : capacity.reserve(name, hosts);
     if (endCreation instanceof RaftError) return settleNow(settle, endCreation);
-    return this.#propose(encodeCreate(name, initial), timeoutMs, (error, applied) => {
-      endCreation(error);
-      if (applied?.outcome === "made" || applied?.outcome === "exists")
-        settle(null, { group: applied.group, isNew: applied.outcome === "made" });
-      else if (applied?.outcome === "hostRetiring") settle(retiringHost(name), null);
-      else settle(error ?? numbersUsedUp(name), null);
-    });
+    const expiresAt = deadline(this.#root, timeoutMs);
+    const steps = new Steps();
+    const repeatOnceFree = (group: number): GiveUp =>
+      removals.whenFreed(group, expiresAt, (interruption) => {
+        if (interruption === null)
+          return void steps.start(() => this.addToList(name, initial, hosts, this.#msUntil(expiresAt), settle));
+        const message = `the group "${name}" cannot be created until its removal has finished: ${this.#explain(interruption, group)}`;
+        settle(notExecuted(interruption, message), null);
+      });
+    return steps.start(() =>
+      this.#propose(encodeCreate(name, initial), timeoutMs, (error, applied) => {
+        endCreation(error);
+        if (applied?.outcome === "made" || applied?.outcome === "exists")
+          settle(null, { group: applied.group, isNew: applied.outcome === "made" });
+        else if (applied?.outcome === "removing") steps.start(() => repeatOnceFree(applied.group));
+        else if (applied?.outcome === "hostRetiring") settle(retiringHost(name), null);
+        else settle(error ?? numbersUsedUp(name), null);
+      }),
+    );
   }
 
   #initialConfigurationOf(name: string, members: readonly string[] | null): Configuration | RaftError {
@@ -142,19 +165,85 @@ export class GroupCalls<Machine extends StateMachine> {
     return { ...NO_CONFIGURATION, voters: sorted.map(({ id }) => id), members: sorted, leases: this.#root.options.leases };
   }
 
-  /** Removes a group and its data on all hosts. Settles once they have confirmed it (removal-confirmations.ts). */
-  remove(name: string, timeoutMs: number | undefined, settle: SettleRemoval): GiveUp | null {
-    const expiresAt = deadline(this.#root, timeoutMs);
+  /**
+   * Removes a group and its data on all hosts. Settles once the group is free (removals.ts), and the hosts have confirmed that
+   * (removal-confirmations.ts). While a host may run release 0.13.0, the list can only free the group at once.
+   */
+  remove(name: string, options: RemoveOptions, settle: SettleRemoval): GiveUp | null {
+    const root = this.#root;
+    const { formats, removals, confirmations } = this.#parts;
+    const expiresAt = deadline(root, options.timeoutMs);
     const steps = new Steps();
+    const confirm = (group: number, index: Index, hasStopped: boolean): void =>
+      void steps.start(() =>
+        confirmations.wait({ name, index, expiresAt, hasStopped }, (unconfirmed) => settle(null, true, { group, unconfirmed })),
+      );
+    const force = (group: number): GiveUp | null =>
+      this.#propose(encodeFree([group]), this.#msUntil(expiresAt), (error, applied) => {
+        if (applied !== null) return confirm(group, this.#lastRemoval, false);
+        settle(unfinishedRemoval(name, error?.code ?? "failed", `repeat the call (${error?.message})`), null);
+      });
+    const awaitStop = (group: number): GiveUp =>
+      removals.whenFreed(group, expiresAt, (interruption) => {
+        if (interruption === null) confirm(group, this.#lastRemoval, true);
+        else settle(unfinishedRemoval(name, interruption, this.#explain(interruption, group)), null);
+      });
+    const begin = (command: Uint8Array): GiveUp | null =>
+      this.#propose(command, this.#msUntil(expiresAt), (error, applied) => {
+        if (applied?.outcome === "removed") confirm(applied.group, applied.index, false);
+        else if (applied?.outcome === "removing") steps.start(() => (options.force === true ? force : awaitStop)(applied.group));
+        else settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
+      });
+    if (formats.isOpen) return steps.start(() => begin(encodeBeginRemoval(name)));
     return steps.start(() =>
-      this.#propose(encodeRemove(name), timeoutMs, (error, applied) => {
-        if (applied?.outcome !== "removed")
-          return settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
-        const { group, index } = applied;
-        const removal = { name, index, expiresAt };
-        steps.start(() => this.#parts.confirmations.wait(removal, (unconfirmed) => settle(null, true, { group, unconfirmed })));
+      this.#learnIfMarked(expiresAt, (error, isMarked) => {
+        if (error !== null) settle(error, null);
+        else steps.start(() => begin(isMarked === true ? encodeBeginRemoval(name) : encodeRemove(name)));
       }),
     );
+  }
+
+  /**
+   * A host that has just started or joined is not marked yet, although the cluster may be. The read puts it in contact with the leader,
+   * which then tells it. Half of the remaining time is kept for the caller.
+   */
+  #learnIfMarked(expiresAt: Micros, settle: Settle<boolean>): GiveUp {
+    const root = this.#root;
+    const { formats } = this.#parts;
+    const timeoutMs = this.#msUntil(expiresAt);
+    let isSettled = false;
+    const finish: Settle<boolean> = (...result) => {
+      if (isSettled) return;
+      isSettled = true;
+      settle(...result);
+    };
+    runTask(
+      function* () {
+        yield* call((done) => submitRead(root, "linearizable", timeoutMs, done));
+        if (yield* formats.open((root.clock.now() + expiresAt) / 2)) return true;
+        if (!formats.isClusterMarked) return false;
+        throw notExecuted(
+          "timeout",
+          "this host has not been able to upgrade its data directory: check its disk, or use another host",
+        );
+      },
+      (error, isMarked) => finish(error as RaftError | null, isMarked),
+    );
+    return (code) => finish(notExecuted(code, "the signal was aborted before the removal began"), null);
+  }
+
+  get #lastRemoval(): Index {
+    const list = listOf(this.#root);
+    return list === "notStarted" ? 0 : list.lastRemoval;
+  }
+
+  #explain(interruption: NonNullable<Interruption>, group: number): string {
+    if (interruption === "timeout") return this.#parts.removals.obstacleTo(group);
+    return `${interruption === "aborted" ? "the signal was aborted" : "this host has stopped"}, but the removal continues`;
+  }
+
+  #msUntil(expiresAt: Micros): number {
+    return Math.max(1, (expiresAt - this.#root.clock.now()) / 1000);
   }
 
   #propose(command: Uint8Array, timeoutMs: number | undefined, settle: Settle<Applied>): GiveUp | null {
@@ -185,6 +274,14 @@ export function refused(code: "invalidArgument" | "unknownMember", message: stri
 export function retiringHost(name: string): RaftError {
   const message = `the group "${name}" cannot be created on a host that is retiring: use another host`;
   return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "elsewhere", reason: "hostRetiring" });
+}
+
+function unfinishedRemoval(name: string, code: RaftError["code"], why: string): RaftError {
+  const message = `the removal of the group "${name}" has begun, but the group may still acknowledge writes: ${why}`;
+  return new RaftError(code, message, {
+    outcome: "unknown",
+    retry: code === "timeout" || code === "aborted" ? "now" : "elsewhere",
+  });
 }
 
 function numbersUsedUp(name: string): RaftError {

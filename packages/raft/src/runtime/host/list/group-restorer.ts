@@ -93,7 +93,7 @@ export class GroupRestorer<Machine extends StateMachine> {
         `the group "${name}" exists, and a restore never overwrites data: choose another name, or call removeGroup first`,
         { outcome: "not-executed", retry: "never", reason: "groupExists", value: name },
       );
-    yield* call((done) => calls.remove(name, undefined, (error) => done(error, null)));
+    yield* call((done) => calls.remove(name, {}, (error) => done(error, null)));
     return yield* this.#createEmpty(name, own);
   }
 

@@ -53,7 +53,7 @@ export class PendingCreations {
 
   countMissingFrom(list: GroupList): number {
     let count = 0;
-    for (const name of this.#byName.keys()) if (list.find(name) === null) count += 1;
+    for (const name of this.#byName.keys()) if (!list.isTaken(name)) count += 1;
     return count;
   }
 

@@ -1,9 +1,9 @@
 /**
- * Lets `removeGroup` wait until the hosts have stopped a group for good. Each host announces the index of the group list up to which
- * its removals are durable, so one note confirms a whole batch, and a new connection repeats a note that was lost.
+ * Lets `removeGroup` wait until the hosts have dropped a group that the list has freed, so that none serves its stale state, or keeps
+ * its state machine open. Each host announces the index of the group list up to which its removals are durable, so one note confirms a
+ * whole batch, and a new connection repeats a note that was lost.
  *
- * The wait is bounded, and needs nothing from the group itself. A quorum of the group that is cut off from the other hosts therefore
- * keeps serving until it hears of the removal. Preventing that would make every group depend on group 0.
+ * The wait is bounded, and does not stop the group: removals.ts has done that, unless the removal skipped it.
  */
 import { isPlaceholder } from "../../../core/membership/configuration.js";
 import type { Index, MemberId, Micros } from "../../../core/types.js";
@@ -17,6 +17,8 @@ export interface Removal {
   /** The index of its entry in the group list. */
   readonly index: Index;
   readonly expiresAt: Micros;
+  /** False if the group was freed without waiting for it to stop. A host that does not confirm may then be serving it. */
+  readonly hasStopped: boolean;
 }
 
 interface Wait extends Removal {
@@ -101,8 +103,10 @@ export class RemovalConfirmations {
   #end(wait: Wait): void {
     if (!this.#waits.delete(wait)) return;
     wait.timeout.cancel();
-    if (wait.missing.size > 0) this.#unconfirmed.groups.push(wait.name);
-    for (const id of wait.missing) this.#unconfirmed.hosts.add(id);
+    if (wait.missing.size > 0 && !wait.hasStopped) {
+      this.#unconfirmed.groups.push(wait.name);
+      for (const id of wait.missing) this.#unconfirmed.hosts.add(id);
+    }
     this.#warnIfDue();
     wait.done([...wait.missing]);
   }

@@ -206,7 +206,7 @@ test("a former member's report does not let a retirement remove the only replica
   const [movedTwice, others] = [true, false].map((wanted) =>
     world.groupsOn("e").filter((group) => onD.includes(group) === wanted),
   );
-  for (const group of others ?? []) world.result((done) => world.at("a").host.remove(group, 5000, done));
+  for (const group of others ?? []) world.result((done) => world.at("a").host.remove(group, {}, done));
   world.kill("e");
   const call = world.startRetiring("e");
   world.run(100_000);
