@@ -29,7 +29,9 @@ function queueOf(...groups: Waiting[]) {
         }),
       );
   const shed = (ledSeconds = 60): number => {
-    detectOverload(proposals, 0, PACE, 0, ledSeconds * 1e6, 0);
+    const load = { inFlight: 0, microsPerCommand: PACE, commitWait: 0, leaderKnownFor: ledSeconds * 1e6, now: 0 };
+    const finding = detectOverload(proposals, load);
+    if (finding.is === "certain") proposals.overload.recordMiss(finding.missedTimeout);
     const chosen = chooseShed(proposals, PACE, 0, 0);
     proposals.shed(chosen);
     return chosen.length;

@@ -141,14 +141,16 @@ export class Admission {
     const { cost, share, latestShare, commitWait } = meter;
     // A wrong guess would fail calls that could have succeeded, so only the lowest cost can prove an overload.
     const microsPerCommand = lowest(cost) / Math.max(share, latestShare);
-    this.#remainingFraction = detectOverload(
-      proposals,
-      this.flights.commands,
+    const leaderKnownFor = now - this.#leaderlessAt;
+    const finding = detectOverload(proposals, {
+      inFlight: this.flights.commands,
       microsPerCommand,
       commitWait,
-      now - this.#leaderlessAt,
+      leaderKnownFor,
       now,
-    );
+    });
+    if (finding.is === "certain") proposals.overload.recordMiss(finding.missedTimeout);
+    this.#remainingFraction = finding.is === "suspected" ? finding.remainingFraction : 1;
     if (proposals.overload.isActive) proposals.shed(chooseShed(proposals, cost.mean / share, commitWait, now));
   }
 

@@ -18,19 +18,30 @@ import type { Proposals } from "../proposals/proposals.js";
 /** A command that starts within this share of its timeout has time for its flight (command-limit.ts), even if that takes twice as long. */
 const WAITING_SHARE = 0.25;
 
+interface Load {
+  /** The number of commands in flight. */
+  readonly inFlight: number;
+  readonly microsPerCommand: Micros;
+  readonly commitWait: Micros;
+  readonly leaderKnownFor: Micros;
+  readonly now: Micros;
+}
+
+type OverloadFinding =
+  /** The backlog fits every timeout that is not already known to be missed. */
+  | { readonly is: "nothingNew" }
+  /** The backlog exceeds a timeout, of which the oldest command still has this fraction left. */
+  | { readonly is: "suspected"; readonly remainingFraction: number }
+  | { readonly is: "certain"; readonly missedTimeout: Micros };
+
 /**
- * Records an overload once it is certain. While it is only suspected, returns the fraction of its timeout that the oldest command
- * has left, and otherwise 1. The waiting commands may be cheaper than those that were measured, so most of the timeout is left for
- * correcting the estimate. Only time with a leader counts for that.
+ * The waiting commands may be cheaper than those that were measured, so an overload is only suspected for most of the timeout, which
+ * leaves time to correct the estimate. Only time with a leader counts for that.
  */
 export function detectOverload(
   proposals: Proposals,
-  inFlight: number,
-  microsPerCommand: Micros,
-  commitWait: Micros,
-  leaderKnownFor: Micros,
-  now: Micros,
-): number {
+  { inFlight, microsPerCommand, commitWait, leaderKnownFor, now }: Load,
+): OverloadFinding {
   const { waiting, count, overload } = proposals;
   let timeout = 0;
   let caller: string | null = null;
@@ -41,7 +52,7 @@ export function detectOverload(
     caller = proposal.caller;
     if (Math.min(ahead, count) * microsPerCommand > timeoutOf(proposal)) timeout = Math.max(timeout, timeoutOf(proposal));
   }
-  if (timeout === 0 || overload.affects(timeout)) return 1;
+  if (timeout === 0 || overload.affects(timeout)) return { is: "nothingNew" };
   const leftAfter = (waited: Micros, of: Micros): number => Math.max(0, 1 - waited / Math.max(1, of - commitWait));
   let remainingFraction = 1;
   // Neither an old call with a longer timeout nor a late one with a shorter timeout shows that time is running out.
@@ -49,9 +60,7 @@ export function detectOverload(
     remainingFraction = Math.min(remainingFraction, leftAfter(now - startOf(proposal), Math.max(timeout, timeoutOf(proposal))));
   const isOverloaded =
     Math.max(remainingFraction, leftAfter(leaderKnownFor, timeout)) < WAITING_SHARE && hasYoung(proposals, now);
-  if (!isOverloaded) return remainingFraction;
-  overload.recordMiss(timeout);
-  return 1;
+  return isOverloaded ? { is: "certain", missedTimeout: timeout } : { is: "suspected", remainingFraction };
 }
 
 /**
