@@ -107,7 +107,7 @@ groups:
           severity: warning
         annotations:
           summary: Cluster {{ $labels.job }} keeps changing its leader.
-          description: An event loop is blocked, or a disk or link is too slow. See docs/guides/overload.md.
+          description: An event loop is blocked, or a disk or link is too slow. See docs/reference/slow-networks.md.
 
       # This rule, the next one and QuorateRaftEventsStuck fall back to a host's totals, which cover the groups that
       # `metrics({ groups })` omits. The totals alert only while no group does, so that one problem causes one alert.

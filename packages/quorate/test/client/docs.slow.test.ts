@@ -16,7 +16,9 @@ function docCommentExamples(): readonly string[] {
   return [OPENING, ...examples];
 }
 
-const STORE_GUIDES = ["keys", "locks", "connecting", "shutdown"].map((name) => `docs/guides/${name}.md`);
+const STORE_GUIDES = ["guides/keys", "guides/locks", "guides/connecting", "guides/shutdown", "reference/running-work"].map(
+  (page) => `docs/${page}.md`,
+);
 
 test.concurrent.each([
   ["the store's guides", [OPENING, ...STORE_GUIDES.flatMap(examplesIn)], 13],

@@ -1,6 +1,6 @@
 /**
  * While links and disks make progress, load causes no election, no starved read and no repeated transfer
- * (docs/guides/overload.md). Each seed draws a setting from the published range. `npm run suite -- slow` runs more seeds.
+ * (docs/reference/slow-networks.md). Each seed draws a setting from the published range. `npm run suite -- slow` runs more seeds.
  */
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
