@@ -100,9 +100,9 @@ const MACHINE_PARTS: readonly Part[] = [
 ];
 
 const RUNTIME_PARTS: readonly Part[] = [
-  { part: "the entry point", layer: 7, files: /^index\.ts$/ },
-  { part: "facade", layer: 6, files: /^facade\// },
-  { part: "offline", layer: 5, files: /^offline\// },
+  { part: "the entry point", layer: 8, files: /^index\.ts$/ },
+  { part: "facade", layer: 7, files: /^facade\// },
+  { part: "offline", layer: 6, files: /^offline\// },
   { part: "discovery", layer: 5, files: /^discovery\// },
   { part: "host", layer: 4, files: /^host\// },
   { part: "process", layer: 3, files: /^process\// },
