@@ -41,6 +41,8 @@ function alone(connected: () => string) {
     group: {
       number: 0,
       blocker: null,
+      beforeChange: (_change, done) => done(),
+      obstacleToChange: null,
       timers: new Timers(new StillClock()),
       leader: () => null,
       mayReturn: false,

@@ -97,7 +97,7 @@ export function settleMembership(state: RaftState): void {
     leaveAsLeader(state);
   } else if (configuration.staged !== null && haveCaughtUp(state, configuration.staged)) {
     const next = joint(configuration, configuration.staged);
-    if (isReady(state, next) && state.hosts?.mayPromote?.() !== false) appendConfiguration(state, next);
+    if (isReady(state, next)) appendConfiguration(state, next);
   }
 }
 
@@ -112,7 +112,7 @@ function isReady(state: RaftState, configuration: Configuration): boolean {
     // A learner shows that it keeps up through its catch-up rounds.
     return isResponding(state, progress) && (isCaughtUp(state, progress) || progress.catchUp?.done === true);
   };
-  return hasQuorum(configuration, ready);
+  return hasQuorum(configuration, ready) && state.hosts?.mayChangeVoters?.(configuration.voters) !== false;
 }
 
 /**

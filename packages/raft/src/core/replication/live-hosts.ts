@@ -26,8 +26,8 @@ export interface HostMonitor {
   heardAt(id: MemberId): Micros | null;
   /** The process has reacted to everything that was sent to it before this time. */
   handledThrough(id: MemberId): Micros;
-  /** False holds back the staged change although its learners have caught up, for example because their code is too old. */
-  mayPromote?(): boolean;
+  /** False holds back a staged change although its learners have caught up, and refuses one that would become joint at once. */
+  mayChangeVoters?(voters: readonly MemberId[]): boolean;
 }
 
 /** Since when the leader has been waiting for a message from this member. */

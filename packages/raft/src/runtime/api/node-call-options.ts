@@ -45,7 +45,12 @@ const resume = objectOf("resume", { id: POSITIVE, nextSequence: POSITIVE });
 
 const REQUEST = { timeoutMs: TIMEOUT, signal: SIGNAL };
 const COMMAND = { ...REQUEST, caller: CALLER };
-const CHANGE = { ...REQUEST, expectedIndex: INDEX, force: BOOLEAN, onProgress: FUNCTION, waitFor: oneOf("done", "committed") };
+const FORCE: OptionRule = {
+  values: "true, false or a list of group names",
+  accepts: (value) => BOOLEAN.accepts(value) || listOf(STRING).accepts(value),
+  convert: (value) => BOOLEAN.convert?.(value),
+};
+const CHANGE = { ...REQUEST, expectedIndex: INDEX, force: FORCE, onProgress: FUNCTION, waitFor: oneOf("done", "committed") };
 
 const NODE_CALL_OPTIONS = {
   propose: { ...COMMAND, onlyInTerm: INDEX, session: position },

@@ -208,10 +208,11 @@ export interface ChangeOptions {
   readonly signal?: AbortSignalLike;
   readonly onProgress?: (progress: MembershipProgress) => void;
   /**
-   * Adds a voter even if the leader is the only initial member and runs without `join`. With `host.membership`, it also removes a
-   * host even if one of the groups loses its quorum. Default false.
+   * With `host.membership`, removes a host although groups lose their quorum, or have no leader to confirm that they keep it. A list
+   * of names gives up only those groups, and the result's `warnings` name the groups that were given up. `true` also adds a voter
+   * even if the leader is the only initial member and runs without `join`. Default false.
    */
-  readonly force?: boolean;
+  readonly force?: boolean | readonly string[];
 }
 
 /** Options for `node.backup`. */

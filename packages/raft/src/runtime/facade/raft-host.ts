@@ -64,8 +64,7 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine> ex
   readonly balanceLeaders?: boolean;
   /**
    * Lets the cluster place all groups, including existing ones: a new host takes its share, and `retire` drains a host. `members`
-   * and manual changes to a group's voters are then refused. Once every host has the option, releases up to 0.12.0 can no longer
-   * open the data directories, even if you later remove the option.
+   * and manual changes to a group's voters are then refused.
    *
    * ```ts
    * const placement = { replicas: 3, zone: "rack-1" };
@@ -194,17 +193,20 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   readiness(): NodeReadiness;
   /**
    * Changes the set of hosts. Without `placement`, a new host runs an existing group only after it is added
-   * through that group's own `membership`. Unless it has `force`, a removal that would cost a group its quorum, now or after
-   * the hosts that are down have returned, fails with `votersNotReady` and the reason `groupsStranded`. If the departing host
-   * does not respond, it is removed with a warning. The check adds up to one election timeout to `timeoutMs`.
+   * through that group's own `membership`. A removal waits until the leader of every group has confirmed that the group keeps a
+   * quorum of running replicas. Otherwise, it fails with `votersNotReady` and the reason `groupsStranded`: at once if a leader objects,
+   * and after `timeoutMs` if a group has no leader. `force` gives up such groups. A removed host stops as gracefully as a retired one.
    */
   readonly membership: Membership;
   /**
    * Moves all groups off a host, even one that is down, and then removes the host from the cluster. Requires `placement`, and can
    * be called on any host. If the call is interrupted, the retirement continues, and you can call it again to keep waiting.
    * Rejects with the reason `tooFewHosts` if the other hosts could not hold all replicas, and with the code `unknownMember` if
-   * the host has already been removed. It waits for any leaderless group that may need the host. To accept the loss of such a
-   * group, use `membership.remove`. This call then resolves too, although that group still lists the host.
+   * the host has already been removed. It waits until the leader of every group has confirmed that the group no longer lists the
+   * host. To give up a group that has no leader, use `membership.remove` with `force`, which also resolves this call.
+   *
+   * Before its removal, a running host reports not ready, and serves until it has had no routed call for ten election timeouts, or
+   * for at most thirty. It then stops as in `close`, and `failed` resolves with the code `removed`.
    *
    * ```ts
    * await host.retire("f", { onProgress: ({ remaining, stuckGroups }) => console.log(remaining, stuckGroups) });
@@ -313,6 +315,8 @@ export function createHostApi<Machine extends StateMachine>(
     return closing;
   }
 
+  host.onRemoved = (done) => (hooks.size === 0 ? done() : void detached(() => cleanUp(host.root, [...hooks])).then(done));
+
   function onReplica(hook: Parameters<RaftHost<Machine>["onReplica"]>[0]): () => Promise<void> {
     if (typeof hook !== "function")
       throw invalid(`the hook is ${shown(hook)}: pass a function, such as (node) => machine.handle(node, handlers)`);
@@ -406,14 +410,17 @@ async function closeHost<Machine extends StateMachine>(
   hooks: readonly ReplicaHook<Machine>[],
   handOver: boolean,
 ): Promise<void> {
-  const { clock } = host.root;
-  const cleanedUp = new Promise<void>((resolve) => {
-    const timer = clock.setTimer(clock.now() + CLEANUP_MICROS, resolve);
-    void Promise.all(hooks.map((hook) => hook.close())).then(() => resolve(clock.clearTimer(timer)));
-  });
+  const cleanedUp = cleanUp(host.root, hooks);
   if (handOver && hooks.length > 0) await cleanedUp;
   await new Promise<void>((resolve) => host.close(resolve, handOver));
   await cleanedUp;
+}
+
+function cleanUp({ clock }: Pick<Group, "clock">, hooks: readonly { close(): Promise<unknown> }[]): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = clock.setTimer(clock.now() + CLEANUP_MICROS, resolve);
+    void Promise.all(hooks.map((hook) => hook.close())).then(() => resolve(clock.clearTimer(timer)));
+  });
 }
 
 function describeGroups<Machine extends StateMachine>(host: GroupHost<Machine>, isClosed: boolean): RaftHostStatus["groups"] {

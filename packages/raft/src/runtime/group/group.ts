@@ -6,6 +6,7 @@
  */
 
 import type { Configuration } from "../../core/membership/configuration.js";
+import type { MembershipChange } from "../../core/membership/membership-change.js";
 import type { SnapshotMetadata } from "../../core/output.js";
 import { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
@@ -69,7 +70,10 @@ export interface HostServices {
   membersChanged(): void;
   update(group: Group): void;
   keep(group: Group): void;
-  mayPromote(group: Group): boolean;
+  mayChangeVoters(group: Group, voters: readonly MemberId[]): boolean;
+  beforeChange(group: Group, done: () => void): void;
+  obstacleToChange(group: Group): string | null;
+  leave(done: () => void): void;
   readonly reasonToKeepData: string | null;
 }
 
@@ -291,9 +295,19 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.#earlyGreetings.set(hello.name, { from: memberOf(hello), note: payload.peerLog });
   }
 
-  /** Whether its host lets the staged membership change complete. */
-  mayPromote(): boolean {
-    return this.#host?.mayPromote(this) ?? true;
+  /** Whether its host lets the group change to these voters. */
+  mayChangeVoters(voters: readonly MemberId[]): boolean {
+    return this.#host?.mayChangeVoters(this, voters) ?? true;
+  }
+
+  /** A change that only removes voters takes effect at once, so a leader's host must first learn whether it may. */
+  beforeChange(change: MembershipChange, done: () => void): void {
+    if (this.#host === null || change.kind !== "members" || change.remove.length + change.demote.length === 0) done();
+    else this.#host.beforeChange(this, () => (this.isUp ? done() : undefined));
+  }
+
+  get obstacleToChange(): string | null {
+    return this.#host?.obstacleToChange(this) ?? null;
   }
 
   // ---- Status ----

@@ -49,12 +49,13 @@ interface StoppingGroup extends DirectoryUser, RequestTarget, Pick<GroupContext,
   failureCause: unknown;
 }
 
-type Host = { readonly reasonToKeepData: string | null };
+type Host = { readonly reasonToKeepData: string | null; leave(done: () => void): void };
 
 export class Shutdown {
   readonly #group: StoppingGroup;
   readonly #lifecycle: Lifecycle;
   readonly #host: Host | null;
+  #isLeaving = false;
   #abortHandOver: (() => void) | null = null;
   /** Closes the storage that `discard` has left open. */
   #release: (() => void) | null = null;
@@ -80,7 +81,12 @@ export class Shutdown {
       group.running?.driver.feed((raft, now) => raft.dismiss(now));
       if (group.mayReturn) return this.#awaitReturn();
       const lingerMicros = FINAL_HEARTBEATS * group.options.heartbeatIntervalMs * 1000;
-      group.timers.after(lingerMicros, () => this.#left(configurationIndex));
+      const linger = (): void => void group.timers.after(lingerMicros, () => this.#left(configurationIndex));
+      if (this.#isLeaving) return;
+      this.#isLeaving = true;
+      // A host first stops its groups, as it does when it is closed.
+      if (this.#host === null) linger();
+      else this.#host.leave(linger);
     });
   }
 

@@ -4,7 +4,7 @@
  * that are marked against it (process/identity.ts).
  *
  * 1. The leader of group 0 marks its directory once every host speaks protocol 15. Until then, a canary can be rolled back.
- * 2. A marked host tells its peers, and each of them marks its own directory. Until it has, it takes no entries of group 0.
+ * 2. A marked host tells its peers, and each of them marks its own directory. Until it has, it holds back the entries of group 0.
  * 3. A marked host refuses peers that speak protocol 14.
  */
 import { isPlaceholder } from "../../core/membership/configuration.js";
@@ -19,6 +19,8 @@ import { electionTimeouts, hostsOf, ownIdOf, pause, RETRY_MICROS, type Root } fr
 export const DEPARTURE_PROTOCOL = 15;
 /** How many election timeouts a call waits for the mark in a cluster that has just started, or has just been upgraded. */
 const MARK_TIMEOUTS = 3;
+/** The mark takes one write. If it keeps failing, further messages are dropped, and Raft repeats them. */
+const MAX_HELD = 64;
 
 const WITH_ENTRIES: readonly Message["type"][] = ["AppendEntries", "InstallSnapshot", "ProposeRequest"];
 
@@ -28,6 +30,7 @@ export class FormatGate {
   #hasHeardOfMark = false;
   /** The marked peers that are not known hosts. One may be left over from another cluster, or lead a later configuration of this one. */
   readonly #markedStrangers = new Set<MemberId>();
+  readonly #held: (() => void)[] = [];
   /** Nothing is written before this time. It is infinite while a write is in progress. */
   #nextWriteAt: Micros = 0;
 
@@ -45,10 +48,11 @@ export class FormatGate {
     return this.isOpen || this.#hasHeardOfMark;
   }
 
-  /** Rule 2. */
-  ignores(from: MemberId, { type }: Message): boolean {
+  /** Rule 2. Returns false if the caller must deliver the message now. */
+  holds(from: MemberId, { type }: Message, deliver: () => void): boolean {
     if (this.isOpen || !WITH_ENTRIES.includes(type)) return false;
     this.#hasHeardOfMark ||= this.#markedStrangers.has(from);
+    if (this.#hasHeardOfMark && this.#held.length < MAX_HELD) this.#held.push(deliver);
     return this.#hasHeardOfMark;
   }
 
@@ -95,6 +99,7 @@ export class FormatGate {
         if (root.hasStopped) return;
         if (error !== null) return root.warning(`the data directory cannot be upgraded, which will be retried: ${error.message}`);
         for (const { name } of root.hostProcess.peers.connected) this.announceTo(name);
+        for (const deliver of this.#held.splice(0)) deliver();
         root.hostProcess.flush();
       },
     );

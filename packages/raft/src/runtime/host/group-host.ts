@@ -23,9 +23,12 @@ import { GROUP } from "../log/group-log.js";
 import type { Ports } from "../ports.js";
 import type { Directory } from "../process/data-directory.js";
 import { type HostParts, ProcessResources } from "../process/process-resources.js";
-import { perform, runTask, type Task, together } from "../task.js";
+import { OneByOne, perform, runTask, type Task, together } from "../task.js";
 import type { GroupReport, HostNote } from "../wire/notes.js";
+import { ConfirmedLeaders } from "./departures/confirmed-leaders.js";
+import { Farewell } from "./departures/farewell.js";
 import { HostRemoval } from "./departures/host-removal.js";
+import { MarkGuard } from "./departures/marks.js";
 import { FormatGate } from "./format-gate.js";
 import { GroupCensus } from "./health/group-census.js";
 import { HostReadiness } from "./health/host-readiness.js";
@@ -85,8 +88,13 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly removal: HostRemoval;
   readonly placer: Placer;
   readonly formats: FormatGate;
+  readonly leaders: ConfirmedLeaders;
+  readonly guard: MarkGuard;
+  readonly farewell: Farewell;
   /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
   onGroupEvent: ((record: GroupRecord, event: NodeEvent) => void) | null = null;
+  /** Runs what `close` runs before the groups stop, once the host has been removed from the cluster. */
+  onRemoved = (done: () => void): void => done();
   readonly #options: GroupHostOptions<Machine>;
   readonly #ports: Ports;
   readonly #process: ProcessResources;
@@ -103,6 +111,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly #balancer: LeaderBalancer | null;
   /** Null until its first use. */
   #readiness: HostReadiness | null = null;
+  /** A removal and `close` can both stop the groups, and the second must wait for the first. */
+  readonly #stops = new OneByOne();
 
   /** Each part is created after those that it is given. The callbacks of the process and the groups do not run before `open`. */
   constructor(options: GroupHostOptions<Machine>, ports: Ports) {
@@ -148,10 +158,13 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const removals = new Removals(root, this.#reconciler.stops);
     this.#removals = removals;
 
+    this.leaders = new ConfirmedLeaders(this);
+    this.guard = new MarkGuard(root);
+    this.farewell = new Farewell(root, () => this.routing.lastCallAt);
     this.surveys = new GroupSurveys(this);
     this.locator = new GroupLocator(this, this.surveys);
     this.routing = new Routing(this, { locator: this.locator, knownGroup: (name) => knownGroup(root, local, name) });
-    this.removal = new HostRemoval(root, this.surveys);
+    this.removal = new HostRemoval(this);
     const capacity = new Capacity(this, options.maxGroups);
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
     this.placer = placer;
@@ -170,7 +183,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       others: (find) => this.#reconciler.findGroups(find),
       stoppedGroups: () => this.#stoppedGroups(),
       onNote: (from, note) => this.#received(from, note),
-      ignoresRootMessage: (from, message) => this.formats.ignores(from, message),
+      holdsRootMessage: (from, message, deliver) => this.formats.holds(from, message, deliver),
       refusalOf: (hello) => this.formats.refusalOf(hello),
       onRoutedNote: (from, note) => this.routing.received(from, note),
       onStrayMessage: (group, summoner) => this.#reconciler.onMessageFor(group, summoner),
@@ -191,7 +204,11 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       update: (group) => this.#afterTurn(group),
       keep: (group) => this.#local.foreign.keep(group),
       membersChanged: () => warnings().membersChanged(),
-      mayPromote: (group) => group === this.root || this.placer.mover.mayPromote(group),
+      mayChangeVoters: (group, voters) =>
+        group === this.root || (this.guard.allows(group, voters) && this.placer.mover.mayPromote(group)),
+      beforeChange: (group, done) => (group === this.root ? done() : this.guard.prepare(group, done)),
+      obstacleToChange: (group) => (group === this.root ? null : this.guard.obstacleOf(group)),
+      leave: (done) => this.onRemoved(() => this.#stopGroups(true, done)),
       warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfHost() : [])],
       get reasonToKeepData() {
         return warnings().reasonToKeepData;
@@ -202,6 +219,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   #received(from: MemberId, note: HostNote): void {
     if (note.kind === "removedThrough") this.#confirmations.received(from, note.index);
     else if (note.kind === "groupsStopped") this.#removals.received(from, note.reports);
+    else if (note.kind === "leave" || note.kind === "idle") this.farewell.received(from, note);
     else if (note.kind === "marked") this.formats.received(from);
     else if (note.kind === "placement") this.placer.announcements.received(from, note);
     else this.surveys.received(from, note);
@@ -235,6 +253,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     if (this.#local.isClosed) return;
     this.formats.tick();
     this.placer.tick();
+    this.removal.tick();
     this.#balancer?.tick();
     this.#reconciler.tick();
     this.#removals.tick();
@@ -364,17 +383,18 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
   /** Closes all groups, transferring leadership first if requested, and then closes the shared resources. */
   close(done: () => void, handsOver = false): void {
+    // Group 0 comes last, because it unlocks the directory.
+    this.#stopGroups(handsOver, () => this.root.close(done, handsOver));
+  }
+
+  #stopGroups(handsOver: boolean, done: () => void): void {
     // Closing must not wait for a file descriptor, which may never come.
     this.#ports.disk.waitForDescriptors?.(false);
     this.#local.close();
     this.routing.beginClosing();
     const closeGroups = (): Task<void> => this.#closeGroups(handsOver);
     const finishWrites = (): Task<void> => perform((finished) => this.#reconciler.close(() => finished(null)));
-    // Group 0 comes last, because it unlocks the directory.
-    runTask(
-      () => together([closeGroups, finishWrites]),
-      () => this.root.close(done, handsOver),
-    );
+    this.#stops.run(() => together([closeGroups, finishWrites]), done);
   }
 
   *#closeGroups(handsOver: boolean): Task<void> {

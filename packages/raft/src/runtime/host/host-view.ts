@@ -93,9 +93,9 @@ export const RETRY_MICROS = 1_000_000;
 
 const MAX_NAMED = 5;
 
-export function groupsText(names: readonly (string | null)[]): string {
-  const listed = names.slice(0, MAX_NAMED).map((name) => JSON.stringify(name));
-  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
+export function groupsText(names: readonly (string | null)[], max = MAX_NAMED): string {
+  const listed = names.slice(0, max).map((name) => JSON.stringify(name));
+  const more = names.length > max ? ` and ${names.length - max} more` : "";
   return `${names.length === 1 ? "group" : "groups"} ${listed.join(", ")}${more}`;
 }
 

@@ -36,13 +36,12 @@ export interface Identity extends Owner {
   readonly founders: readonly FounderRecord[];
   /** Null unless the directory was created to join a cluster. */
   readonly joined: Joined | null;
-  /** Set once earlier releases must no longer open the directory. */
-  readonly mark?: Mark;
+  /** Set once earlier releases must no longer open the directory: 1 rules out those up to 0.12.0, and 2 also 0.13.0. */
+  readonly mark?: 1 | 2;
 }
 
 /** Every host has the first mark, because it may store a placement. host/format-gate.ts decides on the second. */
 export const MARK = { placement: 1, departures: 2 } as const;
-export type Mark = (typeof MARK)[keyof typeof MARK];
 
 const PATH = "identity";
 const MAGIC = 0x44495551;
@@ -67,7 +66,7 @@ function decodeCopy(bytes: Uint8Array): Identity {
   const { owner, added, format } = decodeOwnerBlock(bytes, MAGIC, "an identity file", FORMAT_VERSION + MARK.departures);
   const boot = added.u64();
   const records = initialMemberRecords.read(added);
-  const mark = (format - FORMAT_VERSION) as Mark | 0;
+  const mark = (format - FORMAT_VERSION) as 0 | 1 | 2;
   if (mark !== 0 && added.u8() !== mark) throw new DecodeError("has a damaged header");
   added.end();
   const founders = records.filter(({ name }) => name !== owner.name);

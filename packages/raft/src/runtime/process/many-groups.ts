@@ -29,8 +29,8 @@ export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   /** The numbers of the groups whose local replica has failed, been closed, or cannot be started. */
   readonly stoppedGroups?: () => readonly number[];
   readonly onNote?: (from: MemberId, note: HostNote) => void;
-  /** Whether to drop this Raft message of group 0. */
-  readonly ignoresRootMessage?: (from: MemberId, message: Message) => boolean;
+  /** Returns true if it has taken this Raft message of group 0, to deliver it later or drop it. */
+  readonly holdsRootMessage?: (from: MemberId, message: Message, deliver: () => void) => boolean;
   /** Why a peer of this cluster must not connect, or null. */
   readonly refusalOf?: (hello: PeerHello) => string | null;
   readonly onRoutedNote?: (from: PeerHello, note: RoutedNote) => void;

@@ -76,8 +76,8 @@ export type SurveyNote =
   | { readonly kind: "groupsRequest"; readonly requestId: number }
   | { readonly kind: "groupsQuery"; readonly requestId: number; readonly groups: readonly number[] }
   /**
-   * Asks for the groups that the recipient leads, with all their members in place of the voters. It responds only once it has
-   * applied this revision of the placement.
+   * Asks for the groups that the recipient leads, with all their members in place of the voters. It reports only leaders that were
+   * confirmed after it had applied this index of the list. Release 0.13.0 expects a revision of the placement, and confirms nothing.
    */
   | { readonly kind: "leadersQuery"; readonly requestId: number; readonly revision: Index }
   /** Precedes a response. */
@@ -124,11 +124,15 @@ export interface PlacementNote {
   readonly retiring: readonly { readonly id: MemberId; readonly backlog: Backlog }[];
 }
 
+/** Asks a host that is about to be removed to report not ready, or responds that it no longer gets calls. */
+export type FarewellNote = { readonly kind: "leave" } | { readonly kind: "idle" };
+
 /** The notes that only hosts exchange. */
 export type HostNote =
   | SurveyNote
   | PlacementNote
   | { readonly kind: "groupsStopped"; readonly reports: readonly StopReport[] }
+  | FarewellNote
   /** The sender's directory is marked against release 0.13.0 (host/format-gate.ts). */
   | { readonly kind: "marked" }
   /** The sender will never again serve a group that was removed at or before this index of the group list. */

@@ -28,6 +28,7 @@ test.each([false, true])(
     world.fill("b", "g", 2, ["b"]);
     world.changeGroup("b", "g", { add: "c" });
     world.changeGroup("b", "g", { add: "a" });
+    world.run(100);
     // a misses its removal, and a backlog that takes several messages.
     world.kill("a");
     for (const value of upTo(2)) world.write("b", "g", value, LARGE);
@@ -41,6 +42,8 @@ test.each([false, true])(
     // The group moves from b back to a.
     const add = [{ name: "a", address: world.at("a").address }];
     const leader = world.node("b", "g").running?.raft ?? expect.fail();
+    // b reads the marks now, because it may be cut off from the leader of group 0 later.
+    world.result((done) => world.at("b").host.guard.prepare(world.node("b", "g"), () => done(null, true)));
     submitChange(world.node("b", "g"), { kind: "members", add, remove: ["b"] }, CHANGE, () => undefined);
     const raftOfA = () => world.node("a", "g").running?.raft;
     // The last message of the backlog is read one iteration of the event loop after its predecessor, as TCP may well do.

@@ -3,36 +3,9 @@ import { expect, test, vi } from "vitest";
 import { logHost } from "../../../src/platform/log/logger.js";
 import { unknownOutcome } from "../../../src/runtime/group/outcomes.js";
 import { metricsOf } from "../../../src/runtime/group/status/metrics.js";
-import { judgeRemoval } from "../../../src/runtime/host/departures/host-removal-verdict.js";
 import { MAX_REPORTS } from "../../../src/runtime/wire/payload.js";
 import { Fleet } from "./fleet.js";
 import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
-
-const report = (voters: string, rest = {}) => [
-  { group: 1, isRunning: true, lastIndex: 5, lastTerm: 1, voters: voters.split(""), votersOutgoing: [], ...rest },
-];
-
-test.each([
-  ["all voters run", { a: report("abc"), b: [], c: [] }, "weakened"],
-  ["it is no voter", { a: report("ac"), b: [], c: [] }, null],
-  ["only the old half lists it", { a: report("ac", { votersOutgoing: ["a", "b", "c"] }), b: [], c: [] }, "weakened"],
-  ["a voter is gone", { a: report("abc"), b: [] }, "stranded"],
-  ["a voter has failed", { a: report("abc"), b: [], c: report("abc", { isRunning: false }) }, "stranded"],
-  ["the quorum is lost, but can return without it", { a: report("abc") }, "weakened"],
-  ["the quorum is lost, and cannot return without it", { b: report("bcx") }, "stranded"],
-  ["it has failed in a group that needs it", { b: report("bc", { isRunning: false }), c: [] }, "stranded"],
-  ["it is silent, and the quorum cannot return without it", { a: report("abx") }, "writtenOff"],
-  ["the quorum is lost for good", { b: report("bxy") }, "weakened"],
-  ["it is no voter of a group that has lost its quorum", { a: report("acx"), b: [] }, null],
-  ["the old half needs it", { a: report("ac", { votersOutgoing: ["a", "b"] }), b: [], c: [] }, "stranded"],
-  ["a later term has replaced it", { a: report("a", { lastTerm: 2, lastIndex: 4 }), b: report("ab") }, null],
-  ["a later entry of the same term has replaced it", { a: report("a", { lastIndex: 6 }), b: report("ab") }, null],
-  ["a later entry of the same term has added it", { a: report("a"), b: report("ab", { lastIndex: 6 }) }, "stranded"],
-  ["it is the only voter", { a: [], b: report("b") }, "abandoned"],
-])("removing b from the hosts a, b and c when %s", (_title, survey, verdict) => {
-  const expected = { stranded: [], writtenOff: [], abandoned: [], weakened: [], ...(verdict !== null && { [verdict]: [1] }) };
-  expect(judgeRemoval(new Map(Object.entries(survey)), ["a", "b", "c"], ["b"])).toEqual(expected);
-});
 
 test("the second removal is refused until the group has been changed, even through a host outside the group", () => {
   const world = new RecoveryWorld("abcde");
@@ -49,11 +22,6 @@ test("the second removal is refused until the group has been changed, even throu
   expect(world.values("a", "g")).toEqual(upTo(2));
 });
 
-test("a host that responds is not removed along with a silent one that the group could do without", () => {
-  const survey = new Map([["b", report("abc")]]);
-  expect(judgeRemoval(survey, ["a", "b", "c"], ["b", "c"]).stranded).toEqual([1]);
-});
-
 test("a removal is refused while another voter restarts, if the group could never regain its quorum", () => {
   const world = new RecoveryWorld("abcde");
   world.fill("d", "g", 2, ["c", "d", "e"]);
@@ -67,13 +35,15 @@ test("a removal is refused while another voter restarts, if the group could neve
   expect(world.values("e", "g")).toEqual(upTo(2));
 });
 
-test("a dead host can be retired although a group needs it, with a warning", () => {
+test("a dead host that a group needs is removed only by giving up that group, and starting it is advised first", () => {
   const world = new RecoveryWorld("abcde");
-  world.fill("d", "g", 2, ["d", "e"]);
+  for (const group of ["g", "h"]) world.fill("d", group, 2, ["d", "e"]);
   world.kill("d");
   world.run(3000);
-  world.removeHost("d");
-  expect(world.warnings("a")).toContain('leaves group "g" permanently without a quorum');
+  expect(() => world.removeHost("d")).toThrow(/no leader of groups "g", "h" .* without d: start d\. Only if .* force/);
+  expect(() => world.removeHost("d", ["g"])).toThrow(expect.objectContaining({ reason: "groupsStranded", value: ["h"] }));
+  world.removeHost("d", ["g", "h"]);
+  expect(world.warnings("a")).toContain('removing d gives up groups "g", "h"');
 });
 
 test("the removal of a host names the groups in which it still votes, even through a host outside them", () => {
@@ -89,17 +59,17 @@ test("the removal of a host names the groups in which it still votes, even throu
 test("force overrides the refusal", () => {
   const world = new RecoveryWorld("abc");
   world.fill("b", "g", 1, ["b", "c"]);
-  expect(() => world.removeHost("c")).toThrow("force: true");
+  expect(() => world.removeHost("c")).toThrow("force: [name]");
   world.removeHost("c", true);
   expect(world.node("b", "g").status().warnings.join()).toContain("hosts that were removed (c)");
 });
 
-test("a silent host, and a group that runs only on the departing host, cause warnings", () => {
+test("a group's only copy is not removed, whether its host runs or not", () => {
   const world = new RecoveryWorld("abcde");
   world.fill("d", "g", 1, ["d"]);
-  world.at("e").clock.kill();
-  world.removeHost("d");
-  expect(world.warnings("a")).toMatch(/stops all voters of group "g".*\n.*groups that run only on e /);
+  expect(() => world.removeHost("d")).toThrow(expect.objectContaining(STRANDED));
+  world.kill("d");
+  expect(() => world.removeHost("d")).toThrow(expect.objectContaining(STRANDED));
 });
 
 test("a wiped host does not count as connected, and a host outside a group reports no missing leader", () => {
@@ -128,14 +98,15 @@ test("a host that has just started waits for its connections before it judges a 
   expect(() => world.removeHost("c")).toThrow(expect.objectContaining({ reason: "groupsStranded" }));
 });
 
-test("a host that is removed during the check no longer counts as a voter", () => {
+test("of two concurrent removals that a group survives only separately, one is refused", () => {
   const world = new RecoveryWorld("abcdef");
   world.fill("b", "g", 1, ["b", "c", "d"]);
-  // The check waits for this host, which gives the first removal time to finish.
-  const silent = world.at("a").host.root.leader()?.name === "f" ? "e" : "f";
-  world.at(silent).clock.kill();
-  world.at("a").host.removal.submit({ kind: "members", remove: ["d"] }, { ...CHANGE, force: true }, () => undefined);
-  expect(() => world.removeHost("c")).toThrow(expect.objectContaining({ reason: "groupsStranded" }));
+  const outcomes: unknown[] = [];
+  for (const [via = "", name = ""] of ["ac", "ed"])
+    world.at(via).host.removal.submit({ kind: "members", remove: [name] }, CHANGE, (error) => outcomes.push(error?.outcome));
+  world.until("both calls have ended", () => outcomes.length === 2);
+  world.run(5000);
+  expect([outcomes.toSorted(), world.values("b", "g")]).toEqual([["not-executed", undefined], [1]]);
 });
 
 test.each([{ remove: ["c"], add: { name: "d", address: "d:1" } }, { remove: "c", add: [] }, { add: [undefined] }])(
@@ -236,5 +207,5 @@ test("a removed host logs its removal once, and nothing for the groups that stop
   expect(lines.filter((line) => /removed from the cluster|stopped|failed/.test(line))).toEqual([
     expect.stringMatching(/^member d: removed: this member was removed from the cluster/),
   ]);
-  expect(fleet.node("d", "one").failure).toMatch(/^this member was removed from the cluster/);
+  expect(fleet.node("d", "one").state).toBe("closed");
 });

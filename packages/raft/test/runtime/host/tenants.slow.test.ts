@@ -173,8 +173,10 @@ describe("locate", () => {
     fleet.create("a", "lone", ["d"]);
     fleet.run(1000);
     const host = fleet.api("e");
-    const [{ warnings }] = await fleet.settled(Promise.all([host.membership.remove("d"), host.locate("g0")]));
-    expect(warnings).toEqual([expect.stringContaining('stops all voters of group "lone"')]);
+    const [{ warnings }] = await fleet.settled(
+      Promise.all([host.membership.remove("d", { force: ["lone"] }), host.locate("g0")]),
+    );
+    expect(warnings).toEqual([expect.stringContaining('gives up group "lone"')]);
     expect(await fleet.settled(host.locate("lone"))).toEqual({ voters: [], local: false });
   });
 });

@@ -402,20 +402,6 @@ export const GROUPS: readonly Mutant[] = [
       replace: "{ ...NO_CONFIGURATION, voters }",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/departures/host-removal-verdict.ts", "runtime/host/host-removal", [
-    {
-      id: "DR06",
-      title: "a host's removal counts voters that are gone",
-      find: "survey.has(id) && ",
-      replace: "",
-    },
-    {
-      id: "DR30",
-      title: "a host is removed while another voter restarts, and a group loses its quorum for good",
-      find: " || losesQuorum(expected)",
-      replace: "",
-    },
-  ]),
   ...bugsIn("packages/raft/src/runtime/log/read-back.ts", "runtime/host/healing", [
     {
       id: "DR07",

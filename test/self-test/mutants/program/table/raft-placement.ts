@@ -5,6 +5,8 @@ const RUNTIME = "packages/raft/src/runtime";
 const MOVES = "runtime/host/placement/moves";
 const RECORD = "runtime/host/placement/placement";
 const RETIRE = "runtime/host/placement/retire";
+const RELEASES = "runtime/host/departures/releases";
+const VERDICT = "runtime/host/departures/verdict";
 const RULES = "runtime/host/placement/move-rules";
 
 export const PLACEMENT: readonly Mutant[] = [
@@ -24,8 +26,8 @@ export const PLACEMENT: readonly Mutant[] = [
     {
       id: "GT02",
       title: "a host stores the list before it has marked its directory",
-      find: "    return this.#hasHeardOfMark;",
-      replace: "    return false;",
+      find: "return this.#hasHeardOfMark;",
+      replace: "return false;",
     },
     {
       id: "GT03",
@@ -70,27 +72,12 @@ export const PLACEMENT: readonly Mutant[] = [
       replace: "placed.revision < 0",
     },
   ]),
-  ...bugsIn(`${RUNTIME}/host/placement/mover.ts`, { file: RETIRE, test: "list is stale" }, [
-    {
-      id: "PM07",
-      title: "a leader with a stale list moves groups back to a retiring host",
-      find: 'submitRead(root, "linearizable"',
-      replace: 'submitRead(root, "stale"',
-    },
+  ...bugsIn(`${RUNTIME}/host/placement/mover.ts`, { file: MOVES, test: "older than its state" }, [
     {
       id: "PM08",
       title: "a group moves to code that is older than its state",
       find: "staged.promote.every(isFit) &&",
       replace: "(staged.promote.every(isFit) || true) &&",
-      caughtBy: { file: MOVES, test: "older than its state" },
-    },
-  ]),
-  ...bugsIn(`${RUNTIME}/host/locating/group-surveys.ts`, { file: RETIRE, test: "list is stale" }, [
-    {
-      id: "PM09",
-      title: "a leader vouches for its groups before it has applied the retirement mark",
-      find: "revisionOf(this.#host.root) >= note.revision",
-      replace: "revisionOf(this.#host.root) >= 0",
     },
   ]),
   ...bugsIn(`${RUNTIME}/host/placement/move-rules.ts`, RULES, [
@@ -105,28 +92,6 @@ export const PLACEMENT: readonly Mutant[] = [
       title: "a live voter leaves before one that is down",
       find: "(id) => isLost(view, id), (id) => target !== null",
       replace: "(id) => target !== null",
-    },
-  ]),
-  ...bugsIn(`${RUNTIME}/host/departures/retirement-verdict.ts`, RULES, [
-    {
-      id: "PM12",
-      title: "a deposed leader vouches for its group",
-      find: "leader.lastTerm >= report.lastTerm",
-      replace: "leader.lastTerm >= 0",
-    },
-    {
-      id: "PM13",
-      title: "a retirement removes the host that has a group's only replica",
-      find: 'return "unreported";',
-      replace: 'return "leaderless";',
-      caughtBy: { file: RETIRE, test: "only replica" },
-    },
-    {
-      id: "PM14",
-      title: "a retirement costs a leaderless group the quorum that it could regain",
-      find: "needed.has(group) ||",
-      replace: "",
-      caughtBy: { file: RETIRE, test: "a leaderless group" },
     },
   ]),
   ...bugsIn(`${RUNTIME}/host/departures/retirements.ts`, "sim/groups/random-placement", [
@@ -145,35 +110,109 @@ export const PLACEMENT: readonly Mutant[] = [
       replace: "isUp(id) &&",
     },
   ]),
-  ...bugsIn(`${RUNTIME}/host/departures/retirement-verdict.ts`, { file: RETIRE, test: "a former member's report" }, [
+  ...bugsIn(`${RUNTIME}/host/departures/verdict.ts`, VERDICT, [
     {
-      id: "PM17",
-      title: "a retirement trusts a former member's report, and removes a group's only replica",
-      find: 'mayBeStale ? "unreported" : "leaderless"',
-      replace: 'mayBeStale ? "leaderless" : "leaderless"',
+      id: "PM12",
+      title: "a deposed leader releases a host",
+      find: "lastTerm >= term",
+      replace: "lastTerm >= 0",
+    },
+    {
+      id: "PM13",
+      title: "a group without a leader releases a host",
+      find: 'current === undefined) return "unconfirmed"',
+      replace: 'current === undefined) return "released"',
+      caughtBy: { file: RETIRE, test: "only replica of a group" },
+    },
+    {
+      id: "BK36",
+      title: "a host's removal counts voters whose replica has failed",
+      find: "?.isRunning === true",
+      replace: "!== undefined",
+    },
+    {
+      id: "DR06",
+      title: "a host's removal counts voters that are no longer hosts",
+      find: "hosts.includes(id) && !leaving",
+      replace: "hosts.length > 0 && !leaving",
     },
   ]),
-  ...bugsIn(`${RUNTIME}/host/placement/mover.ts`, { file: RETIRE, test: "from an earlier term" }, [
+  ...bugsIn(`${RUNTIME}/host/departures/confirmed-leaders.ts`, { file: RELEASES, test: "cut off from its group" }, [
+    {
+      id: "PM14",
+      title: "a leader releases a host without a confirmation",
+      find: 'submitRead(group, "linearizable"',
+      replace: 'submitRead(group, "stale"',
+    },
+    {
+      id: "PM09",
+      title: "a leader responds before it has applied the mark",
+      find: "list.knownThrough < index",
+      replace: "list.knownThrough < 0",
+      caughtBy: { file: RETIRE, test: "list is stale" },
+    },
+  ]),
+  ...bugsIn(`${RUNTIME}/host/departures/marks.ts`, VERDICT, [
+    {
+      id: "PM07",
+      title: "a leader with a stale list moves groups back to a retiring host",
+      find: 'submitRead(this.#root, "linearizable"',
+      replace: 'submitRead(this.#root, "stale"',
+      caughtBy: { file: RETIRE, test: "list is stale" },
+    },
     {
       id: "PM18",
       title: "a leader moves its group by a read of the list from an earlier term",
-      find: "group.running?.raft.currentTerm !== term",
-      replace: "term === 0",
+      find: "termLedBy(group) === terms.get(group)",
+      replace: "terms.has(group)",
+      caughtBy: { file: RETIRE, test: "from an earlier term" },
     },
-  ]),
-  ...bugsIn(`${RUNTIME}/host/departures/retirement-verdict.ts`, { file: RULES, test: "either half" }, [
+    {
+      id: "PM17",
+      title: "a new leader changes its voters without reading the marks",
+      find: "this.#readIn.get(group) === termLedBy(group)",
+      replace: "this.#readIn.has(group) || true",
+      caughtBy: { file: RELEASES, test: "a new leader" },
+    },
     {
       id: "PM20",
-      title: "a retirement overlooks that one half of a joint configuration can have continued alone",
-      find: "isQuorumOfEitherHalf(report, isSilent)",
-      replace: "isQuorumOf(report, isSilent)",
+      title: "a replica is promoted on a marked host",
+      find: "!now.voters.includes(id))) return false",
+      replace: "!now.voters.includes(id))) return true",
     },
     {
       id: "PM21",
-      title: "a retirement removes a learner that a silent leader has promoted",
-      find: "mayHavePassedOn || mayBePromoted",
-      replace: "mayHavePassedOn || (mayBePromoted && mayHavePassedOn)",
-      caughtBy: { file: RETIRE, test: "may have promoted the host" },
+      title: "a group comes to depend on a marked host",
+      find: "!serves(now) || serves({ ...now, voters })",
+      replace: "!serves(now) || serves(now)",
+    },
+  ]),
+  ...bugsIn(
+    `${RUNTIME}/host/departures/host-removal.ts`,
+    { file: "runtime/host/host-removal", test: "two concurrent removals" },
+    [
+      {
+        id: "BK38",
+        title: "two concurrent removals pass separately",
+        find: "{ ...options, expectedIndex, timeoutMs",
+        replace: "{ ...options, timeoutMs",
+      },
+    ],
+  ),
+  ...bugsIn(`${RUNTIME}/host/departures/farewell.ts`, { file: RELEASES, test: "a load balancer" }, [
+    {
+      id: "PM22",
+      title: "a departing host stays ready to the end",
+      find: "clock.now() < this.#askedUntil ||",
+      replace: "clock.now() < -this.#askedUntil ||",
+    },
+  ]),
+  ...bugsIn(`${RUNTIME}/host/departures/retire-calls.ts`, { file: RETIRE, test: "still being committed" }, [
+    {
+      id: "PM23",
+      title: "a cancellation misses a mark that is being committed",
+      find: '(host.stage !== "active" && stage === "retiring")',
+      replace: '(host.stage === "active") === (stage === "active")',
     },
   ]),
 ];

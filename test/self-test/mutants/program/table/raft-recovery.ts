@@ -270,8 +270,8 @@ export const RECOVERY: readonly Mutant[] = [
     {
       id: "BK43",
       title: "a host's removal checks only the local groups",
-      find: "if (peers.send(connection, encodeNote(0, requestFor(groups, requestId)))) partial.set(id, []);",
-      replace: "if (requestFor(groups, requestId)) complete.set(id, []);",
+      find: "if (peers.send(connection, encodeNote(0, requestFor(groups, requestId, maxIndex)))) partial.set(id, []);",
+      replace: "if (requestFor(groups, requestId, maxIndex)) complete.set(id, []);",
     },
     {
       id: "BK44",
@@ -282,16 +282,10 @@ export const RECOVERY: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/runtime/host/departures/host-removal.ts", "runtime/host/host-removal", [
     {
-      id: "BK38",
-      title: "a host's removal counts a host that was removed during the check",
-      find: "judgeRemoval(remaining, currentHosts, leaving)",
-      replace: "judgeRemoval(survey, [...survey.keys()], leaving)",
-    },
-    {
       id: "BK39",
-      title: "a host's removal that was reported as aborted still happens",
-      find: "if (!isAborted) abandon =",
-      replace: "abandon =",
+      title: "an aborted removal of a host is settled twice",
+      find: "const { mark, isAborted } = current;",
+      replace: "const { mark } = current, isAborted = false;",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/health/host-warnings.ts", "runtime/host/host-removal", [
@@ -488,14 +482,6 @@ export const RECOVERY: readonly Mutant[] = [
       title: "a host's removal trusts the shortest log of a term",
       find: "report.lastIndex - known.lastIndex",
       replace: "known.lastIndex - report.lastIndex",
-    },
-  ]),
-  ...bugsIn("packages/raft/src/runtime/host/departures/host-removal-verdict.ts", "runtime/host/host-removal", [
-    {
-      id: "BK36",
-      title: "a host's removal counts voters whose group has failed",
-      find: "if (!report.isRunning) stopped",
-      replace: "if (report.group < 0) stopped",
     },
   ]),
 ];

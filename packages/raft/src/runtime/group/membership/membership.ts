@@ -52,7 +52,7 @@ export interface SubmitChangeOptions {
   /** If true, the request completes once the change's first configuration is committed. */
   readonly untilCommitted: boolean;
   /** See `ChangeOptions`. */
-  readonly force?: boolean;
+  readonly force?: boolean | readonly string[];
 }
 
 interface Pending {
@@ -74,7 +74,10 @@ interface Pending {
 }
 
 export interface MembershipParts {
-  readonly group: Pick<GroupContext, "blocker" | "leader" | "mayReturn" | "number" | "timers" | "warning">;
+  readonly group: Pick<
+    GroupContext,
+    "beforeChange" | "blocker" | "obstacleToChange" | "leader" | "mayReturn" | "number" | "timers" | "warning"
+  >;
   readonly raft: Raft;
   readonly growth: Pick<GrowthGuard, "announceForce" | "refuses">;
   readonly electionMicros: Micros;
@@ -85,7 +88,7 @@ export interface MembershipParts {
 }
 
 /** The default is long, because a new member may have a lot to catch up on. */
-const DEFAULT_TIMEOUT_MS = 60_000;
+export const DEFAULT_CHANGE_TIMEOUT_MS = 60_000;
 const PROGRESS_MICROS = 500_000;
 /** The maximum number of peers whose reports are remembered. This is far above any cluster size. */
 const MAX_PEERS = 64;
@@ -122,7 +125,7 @@ export class MembershipWork {
   /** Returns a function that stops waiting without cancelling the change, or null if the change was refused immediately. */
   submit(
     wanted: WantedChange,
-    { expectedIndex, timeoutMs = DEFAULT_TIMEOUT_MS, onProgress, untilCommitted, force = false }: SubmitChangeOptions,
+    { expectedIndex, timeoutMs = DEFAULT_CHANGE_TIMEOUT_MS, onProgress, untilCommitted, force = false }: SubmitChangeOptions,
     settle: Settle<MembershipResult>,
   ): ((error: RaftError) => void) | null {
     const { group, raft, growth } = this.#parts;
@@ -130,28 +133,30 @@ export class MembershipWork {
     if (typeof change === "string") return settleNow(settle, refusalError(change, group.leader()));
     const clash = wanted.kind === "members" ? nameClashIn(this.#view, wanted.add ?? [], wanted.remove ?? []) : null;
     if (clash !== null) return settleNow(settle, refusalError("alreadyMember", group.leader(), clash));
-    if (change !== null && !force && growth.refuses(change)) return settleNow(settle, joinRequired(raft.id));
+    if (change !== null && force !== true && growth.refuses(change)) return settleNow(settle, joinRequired(raft.id));
     const timer = group.timers.after(Math.round(timeoutMs * 1000), () =>
       this.#finish(pending, timedOut(timeoutMs, this.#delays)),
     );
     const asked = { requestId: null, askedOf: "", index: 0, term: 0, isCommitted: false };
     const pending: Pending = { wanted, settle, onProgress, untilCommitted, timer, ...asked };
     this.#pending.add(pending);
-    if (change !== null) this.#requestChange(pending, change, expectedIndex, force);
+    if (change !== null) this.#requestChange(pending, change, expectedIndex, force === true);
     if (this.#pending.has(pending)) this.consider();
     return (error) => this.#finish(pending, error);
   }
 
   #requestChange(pending: Pending, change: MembershipChange, expectedIndex: Index | null, force: boolean): void {
-    const { driver, growth } = this.#parts;
-    driver.feed((raft, now) => {
+    const { driver, group, growth } = this.#parts;
+    // The request counts as forwarded while it waits for its host, so that it is not taken for finished.
+    const requestId = driver.newRequestId();
+    Object.assign(pending, { requestId, askedOf: driver.leadership });
+    const request: Parameters<Driver["feed"]>[0] = (raft, now) => {
       if (raft.role === "leader") return this.#placed(pending, raft.changeMembership(now, change, expectedIndex));
-      const requestId = driver.newRequestId();
-      pending.requestId = requestId;
       pending.askedOf = driver.leadership;
       if (force) growth.announceForce(requestId);
       if (!raft.forwardChange(now, requestId, change, expectedIndex)) this.#placed(pending, { refusal: "notLeader" });
-    });
+    };
+    group.beforeChange(change, () => (this.#pending.has(pending) ? driver.feed(request) : undefined));
   }
 
   #placed(pending: Pending, outcome: MembershipOutcome): void {
@@ -366,12 +371,14 @@ export class MembershipWork {
   /** The known reasons why changes do not complete. */
   get #delays(): readonly string[] {
     const { group, raft } = this.#parts;
-    const { blocker } = group;
-    return blocker === null ? progressOf(raft, this.obstacles).obstacles : [blocker];
+    const { blocker, obstacleToChange } = group;
+    if (blocker !== null) return [blocker];
+    return [...progressOf(raft, this.obstacles).obstacles, ...(obstacleToChange === null ? [] : [obstacleToChange])];
   }
 
   #explain(refusal: MembershipRefusal, wanted: WantedChange): string {
     if (refusal === "notLeader" || refusal === "changePending") return [WHY[refusal], ...this.#delays].join("; ");
+    if (refusal === "votersNotReady") return this.#parts.group.obstacleToChange ?? WHY[refusal];
     if (wanted.kind !== "members" || (refusal !== "alreadyMember" && refusal !== "addressTaken")) return WHY[refusal];
     const { add = [], addLearners = [], remove = [] } = wanted;
     return conflictIn(this.#view, [...add, ...addLearners], remove) ?? WHY[refusal];
@@ -527,7 +534,7 @@ const TRANSIENT: ReadonlySet<MembershipRefusal> = new Set([
   "votersNotReady",
 ]);
 
-function refusalError(refusal: MembershipRefusal, leader: LeaderHint | null, message = WHY[refusal]): RaftError {
+export function refusalError(refusal: MembershipRefusal, leader: LeaderHint | null, message = WHY[refusal]): RaftError {
   const retry = refusal === "notLeader" && leader !== null ? "elsewhere" : TRANSIENT.has(refusal) ? "now" : "never";
   return new RaftError(refusal, message, { outcome: "not-executed", retry, leader });
 }

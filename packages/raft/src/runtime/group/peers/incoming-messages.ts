@@ -24,7 +24,7 @@ export interface MessageReceivers {
 }
 
 export function receiveMessage(
-  group: Pick<GroupContext, "hostProcess" | "number">,
+  group: Pick<GroupContext, "beforeChange" | "hostProcess" | "number">,
   { raft, driver, unsent, growth, catchUp, hosts, versions }: MessageReceivers,
   hello: PeerHello,
   message: Message,
@@ -35,7 +35,8 @@ export function receiveMessage(
   if (message.type === "RequestPreVote" && (raft.progress.has(from) || raft.leaderId === from))
     hosts?.noteTrouble(from, "campaigning");
   if (message.type === "ChangeRequest" && growth.intercept(from, message)) return;
-  driver.received(from, message);
+  if (message.type === "ChangeRequest") group.beforeChange(message.change, () => driver.received(from, message));
+  else driver.received(from, message);
   // After a restart, a follower may have nothing else to send to a quiescent leader, whose migration waits for its version.
   if (message.type === "Quiesce") versions?.announceTo(from);
   catchUp.received(message);

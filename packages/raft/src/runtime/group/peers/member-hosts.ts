@@ -13,17 +13,17 @@ type Trouble = "notRunning" | "campaigning";
 
 export class MemberHosts implements HostMonitor {
   readonly #process: Monitor;
-  readonly #group: { mayPromote(): boolean };
+  readonly #group: Required<Pick<HostMonitor, "mayChangeVoters">>;
   /** The members whose hosts do not stand in for them until their next message. Null instead of empty, which saves memory. */
   #troubles: Map<MemberId, Trouble> | null = null;
 
-  constructor(hostProcess: Monitor, group: { mayPromote(): boolean }) {
+  constructor(hostProcess: Monitor, group: Required<Pick<HostMonitor, "mayChangeVoters">>) {
     this.#process = hostProcess;
     this.#group = group;
   }
 
-  mayPromote(): boolean {
-    return this.#group.mayPromote();
+  mayChangeVoters(voters: readonly MemberId[]): boolean {
+    return this.#group.mayChangeVoters(voters);
   }
 
   isDown(member: MemberId): boolean {

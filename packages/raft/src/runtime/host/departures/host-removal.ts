@@ -1,103 +1,185 @@
 /**
- * Keeps the removal of a host from costing a group its quorum. A removed host stops all its groups and never returns, so such a
- * group could not even replace it.
+ * Keeps the removal of hosts from costing a group its quorum. A removed host stops all its groups and never returns, so such a group
+ * could not even replace it.
  *
- * A group can still change between this check and the removal, which ../health/host-warnings.ts then warns of.
+ * A call marks the hosts, waits until every group has released them (verdict.ts), and lets them leave service (farewell.ts). Its change
+ * then names the configuration of group 0 that was checked, so two concurrent removals cannot pass separately: the later one is checked
+ * again. While the cluster has hosts of release 0.13.0, there are no marks, and a group can still change after its release.
  */
+import { isJoint } from "../../../core/membership/quorum.js";
+import type { Index, MemberId, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import { invalid } from "../../api/given-options.js";
-import type { WantedChange } from "../../group/membership/membership.js";
-import { notExecuted } from "../../group/outcomes.js";
-import { type SubmitChange, submitChange } from "../../group/requests.js";
+import type { MembershipResult } from "../../api/node.js";
+import {
+  DEFAULT_CHANGE_TIMEOUT_MS,
+  refusalError,
+  type SubmitChangeOptions,
+  type WantedChange,
+} from "../../group/membership/membership.js";
+import { notExecuted, type Settle } from "../../group/outcomes.js";
+import { type SubmitChange, submitChange, submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import { call, OneByOne, type Task } from "../../task.js";
-import { groupsText, hostsOf, listOf, placementOf, type Root } from "../host-view.js";
-import type { GroupSurveys, Survey } from "../locating/group-surveys.js";
-import { judgeRemoval } from "./host-removal-verdict.js";
+import type { FormatGate } from "../format-gate.js";
+import { electionTimeouts, hostsOf, listOf, pause, placementOf } from "../host-view.js";
+import type { Farewell } from "./farewell.js";
+import { type ReleaseParts, Releases, type Round } from "./releases.js";
+import { RemovalMarks } from "./removal-marks.js";
+import { refusalOfRemoval, warningsOfRemoval } from "./removal-texts.js";
+
+/** How many election timeouts a forced removal waits for leaders, so that it does not report healthy groups as lost. */
+const FORCED_TIMEOUTS = 3;
+/** The change itself gets at least this many election timeouts, however long the check took. */
+const MIN_CHANGE_TIMEOUTS = 2;
+
+interface Parts extends ReleaseParts {
+  readonly formats: FormatGate;
+  readonly farewell: Farewell;
+}
+
+interface Call {
+  readonly wanted: WantedChange;
+  readonly options: SubmitChangeOptions;
+  readonly expiresAt: Micros;
+  readonly settle: Settle<MembershipResult>;
+  /** The index of its mark in the list. */
+  mark: Index | null;
+  isAborted: boolean;
+  /** Set while group 0 has the change. */
+  abandon: ReturnType<SubmitChange>;
+}
+
+interface Checked {
+  readonly options: SubmitChangeOptions;
+  readonly warnings: readonly string[];
+}
 
 export class HostRemoval {
-  readonly #root: Root;
-  readonly #surveys: GroupSurveys;
+  readonly #parts: Parts;
+  readonly #marks: RemovalMarks;
   /** Keeps the calls in order, so that `wait` and `cancel` apply to a removal that is still being checked. */
   readonly #calls = new OneByOne();
 
-  constructor(root: Root, surveys: GroupSurveys) {
-    this.#root = root;
-    this.#surveys = surveys;
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#marks = new RemovalMarks(parts.root);
+  }
+
+  /** Called once per heartbeat interval. */
+  tick(): void {
+    this.#marks.tick();
   }
 
   /** Takes the place of `submitChange` for every change of the hosts. It checks the change first, and then passes it to group 0. */
   readonly submit: SubmitChange = (wanted, options, settle) => {
-    const root = this.#root;
-    let isAborted = false;
-    // Until the change is submitted, an abort only has to prevent that. Afterwards, it is up to group 0.
-    let abandon: ReturnType<SubmitChange> = () => {
-      isAborted = true;
-      settle(notExecuted("aborted", "the signal was aborted before the change was requested"), null);
+    const expiresAt = this.#parts.root.clock.now() + (options.timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS) * 1000;
+    const current: Call = { wanted, options, expiresAt, settle, mark: null, isAborted: false, abandon: null };
+    this.#enqueue(current);
+    return (error) => {
+      if (current.abandon !== null) return current.abandon(error);
+      if (!current.isAborted) settle(notExecuted("aborted", "the signal was aborted before the change was requested"), null);
+      current.isAborted = true;
     };
-    const check = (): Task<readonly string[]> => this.#check(wanted, options.force === true);
-    const checkAndSubmit = function* (): Task<void> {
-      const warnings = yield* check();
-      for (const warning of warnings) root.warning(warning);
-      const finish: typeof settle = (error, result) =>
-        settle(error, result === null || warnings.length === 0 ? result : { ...result, warnings });
-      // A malformed change throws. Outside the task, that would crash the process, or block all later calls.
-      if (!isAborted) abandon = submitChange(root, wanted, options, finish);
-    };
-    this.#calls.run(checkAndSubmit, (error) => {
-      // Group 0 settles a change that was submitted, and `abandon` one that was aborted before. That leaves a refusal.
-      if (error === null || isAborted) return;
-      abandon = null;
-      settle(error instanceof RaftError ? error : malformed(error), null);
-    });
-    return (code) => abandon?.(code);
   };
 
-  /** Returns warnings about the change, or throws a RaftError to refuse it. */
-  *#check(wanted: WantedChange, isForced: boolean): Task<readonly string[]> {
-    const root = this.#root;
-    const hosts = hostsOf(root);
-    const leaving = hosts.filter((id) => wanted.kind === "members" && wanted.remove?.includes(memberName(id)) === true);
-    // `submitChange` refuses the call itself if the host has stopped.
-    if (leaving.length === 0 || isForced || !root.isUp) return [];
-    const survey = yield* call<Survey>((done) => this.#surveys.run({ groups: "all", onEnd: (result) => done(null, result) }));
+  #enqueue(current: Call): void {
+    this.#calls.run(
+      () => this.#checkAndSubmit(current),
+      // A malformed change throws. Outside the task, that would crash the process, or block all later calls.
+      (error) => {
+        if (error !== null) this.#finish(current, error instanceof RaftError ? error : malformed(error), null);
+      },
+    );
+  }
+
+  *#checkAndSubmit(current: Call): Task<void> {
+    const { root } = this.#parts;
+    const { options, warnings } = yield* this.#check(current);
+    if (current.isAborted) return this.#finish(current, null, null);
+    current.abandon = submitChange(root, current.wanted, options, (error, result) => {
+      current.abandon = null;
+      const mayRepeat = current.options.expectedIndex === null && root.clock.now() < current.expiresAt;
+      if (error?.code === "configurationMoved" && mayRepeat) return this.#enqueue(current);
+      if (error?.outcome !== "not-executed") for (const warning of warnings) root.warning(warning);
+      this.#finish(current, error, result === null || warnings.length === 0 ? result : { ...result, warnings });
+    });
+  }
+
+  /** After a refusal, the hosts take replicas again by the time that the caller hears of it. */
+  #finish(current: Call, error: RaftError | null, result: MembershipResult | null): void {
+    const { mark, isAborted } = current;
+    current.isAborted = true;
+    const settle = (): void => (isAborted ? undefined : current.settle(error, result));
+    if (mark !== null && error?.outcome === "not-executed") return this.#marks.withdraw(mark, settle);
+    if (mark !== null) this.#marks.withdraw(mark);
+    settle();
+  }
+
+  /** Throws a RaftError to refuse the change. */
+  *#check(current: Call): Task<Checked> {
+    const { root, farewell } = this.#parts;
+    const { wanted, options, expiresAt } = current;
+    const names = wanted.kind === "members" ? (wanted.remove ?? []) : [];
+    // `submitChange` refuses the call itself if the host has stopped, or does not know a member.
+    if (!root.isUp || !hostsOf(root).some((id) => names.includes(memberName(id)))) return { options, warnings: [] };
+    yield* call((done) => submitRead(root, "linearizable", this.#remainingMs(current), done));
+    const { configuration, configurationIndex = 0, commitIndex = 0 } = root.running?.raft ?? {};
+    const expectedIndex = options.expectedIndex ?? configurationIndex;
+    const leaving = hostsOf(root).filter((id) => names.includes(memberName(id)));
+    // With this index, group 0 is certain to refuse the change, even if the one in progress ends first.
+    if (configuration?.staged !== null || isJoint(configuration))
+      return { options: { ...options, expectedIndex: configurationIndex }, warnings: [] };
+    if (configurationIndex > commitIndex) throw refusalError("changePending", root.leader());
+    if (expectedIndex !== configurationIndex) throw refusalError("configurationMoved", root.leader());
+
+    const releases = new Releases(this.#parts, { kind: "removal", leaving }, yield* this.#mark(current, leaving));
+    let round = yield* this.#awaitReleases(current, releases, leaving);
+    const hasTime = (): boolean =>
+      !current.isAborted && root.clock.now() < expiresAt - electionTimeouts(root, MIN_CHANGE_TIMEOUTS);
+    // A replica can have failed during a long wait.
+    if (yield* farewell.awaitIdle(leaving, hasTime)) round = yield* this.#awaitReleases(current, releases, leaving);
+    const warnings = warningsOfRemoval(leaving, round, placementOf(root) !== null);
+    return { options: { ...options, expectedIndex, timeoutMs: this.#remainingMs(current) }, warnings };
+  }
+
+  #remainingMs({ expiresAt }: Call): number {
+    const { root } = this.#parts;
+    return Math.ceil(Math.max(expiresAt - root.clock.now(), electionTimeouts(root, MIN_CHANGE_TIMEOUTS)) / 1000);
+  }
+
+  /** Returns the index of the list after which leaders must be confirmed. */
+  *#mark(current: Call, leaving: readonly MemberId[]): Task<Index> {
+    const { root, formats } = this.#parts;
+    if (current.mark !== null) this.#marks.withdraw(current.mark);
+    current.mark = null;
     const list = listOf(root);
-    if (!root.isUp || list === "notStarted") return [];
-    // Another change may have removed a host after it responded.
-    const currentHosts = hostsOf(root);
-    const remaining = new Map([...survey].filter(([id]) => currentHosts.includes(id)));
-    const { stranded, writtenOff, abandoned, weakened } = judgeRemoval(remaining, currentHosts, leaving);
-    const namesOf = (groups: readonly number[]): string[] => groups.map((group) => list.get(group)?.name ?? `#${group}`);
-    const removing = `removing ${leaving.map(memberName).join(", ")}`;
-    const isPlaced = placementOf(root) !== null;
-    const remedy = isPlaced
-      ? "and use host.retire (quorate member retire), or pass force: true (--force) to accept the loss"
-      : "and replace the departing and the missing voters through host.group(name).membership, or pass force: true to accept the loss (with quorate member, use --group or --force)";
-    if (stranded.length > 0)
-      throw new RaftError(
-        "votersNotReady",
-        `${removing} would leave ${groupsText(namesOf(stranded))} without a quorum: first restart the hosts that are down, ${remedy}`,
-        { outcome: "not-executed", retry: "never", reason: "groupsStranded", value: namesOf(stranded) },
+    if (!(yield* formats.open())) return list === "notStarted" ? 0 : list.knownThrough;
+    try {
+      current.mark = yield* this.#marks.set(leaving, this.#remainingMs(current));
+      return current.mark;
+    } catch (error) {
+      // Whatever became of the mark, no host was removed.
+      const { code, message, retry } = error as RaftError;
+      throw new RaftError(code, `the removal could not begin: ${message}`, { outcome: "not-executed", retry });
+    }
+  }
+
+  *#awaitReleases(current: Call, releases: Releases, leaving: readonly MemberId[]): Task<Round> {
+    const { root } = this.#parts;
+    const { force = false } = current.options;
+    const isGivenUp = (name: string): boolean => force === true || (force !== false && force.includes(name));
+    const givesUpAt = Math.min(current.expiresAt, root.clock.now() + electionTimeouts(root, FORCED_TIMEOUTS));
+    for (; ; yield* pause(root)) {
+      const round = yield* releases.nextRound();
+      const [needed = [], unconfirmed = []] = [round.needed, round.unconfirmed].map((all) =>
+        all.filter((name) => !isGivenUp(name)),
       );
-    const warnings: string[] = [];
-    if (writtenOff.length > 0)
-      warnings.push(
-        `${removing} leaves ${groupsText(namesOf(writtenOff))} permanently without a quorum, even if all other hosts return: restore from a surviving copy (docs/guides/disaster.md)`,
-      );
-    if (abandoned.length > 0)
-      warnings.push(
-        `${removing} stops all voters of ${groupsText(namesOf(abandoned))}: keep their data (docs/guides/disaster.md)`,
-      );
-    if (weakened.length > 0 && isPlaced)
-      warnings.push(`${removing} leaves ${groupsText(namesOf(weakened))} short of a voter, until placement has replaced it`);
-    else if (weakened.length > 0)
-      warnings.push(
-        `${removing} leaves ${groupsText(namesOf(weakened))} with a voter that will never return: on another voter of each group, run ${leaving.map((id) => `quorate member replace --all-groups --remove ${memberName(id)}`).join(" and ")}, or use host.group(name).membership`,
-      );
-    const unknown = hosts.filter((id) => !survey.has(id)).map(memberName);
-    if (unknown.length > 0)
-      warnings.push(`${removing} without checking the groups that run only on ${unknown.join(", ")} (no response)`);
-    return warnings;
+      const now = root.clock.now();
+      if (needed.length > 0 || current.isAborted || (unconfirmed.length > 0 && now >= current.expiresAt))
+        throw refusalOfRemoval(leaving, { ...round, needed, unconfirmed }, placementOf(root) !== null);
+      if (round.unconfirmed.length === 0 || (unconfirmed.length === 0 && now >= givesUpAt)) return round;
+    }
   }
 }
 

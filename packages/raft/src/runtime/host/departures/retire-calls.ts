@@ -104,7 +104,10 @@ export class RetireCalls {
     }
   }
 
-  /** Returns the host's ID. The list accepts the change only if the placement is still the one that was checked. */
+  /**
+   * Returns the host's ID. The list accepts the change only if the placement is still the one that was checked. A cancellation is
+   * recorded even for a host that is active, because the new revision supersedes a mark that is still being committed.
+   */
   *#setStage(name: string, stage: "active" | "retiring", current: Call): Task<MemberId> {
     const root = this.#root;
     for (;;) {
@@ -117,7 +120,7 @@ export class RetireCalls {
         );
       const placement = yield* this.#parts.recorded(id);
       const host = hostIn(placement, id);
-      if (host === undefined || current.isOver || (host.stage === "active") === (stage === "active")) return id;
+      if (host === undefined || current.isOver || (host.stage !== "active" && stage === "retiring")) return id;
       if (host.stage === "leaving")
         throw refusal(
           `it is too late to cancel the retirement of ${name}, because the host is being removed`,

@@ -20,6 +20,7 @@ const POLL_MICROS = 10_000;
 interface Subject extends HostView {
   /** Whether groups that existed at this index of the group list have yet to be opened here. */
   isOpening(through: number): boolean;
+  readonly farewell: { readonly isLeaving: boolean };
 }
 
 /** The check goes through these stages once. After the last replica has caught up, only group 0 and broken replicas matter. */
@@ -47,6 +48,7 @@ export class HostReadiness {
   /** Why the host is not ready, or null if it is. */
   get blocker(): string | null {
     const { root } = this.#host;
+    if (root.isUp && this.#host.farewell.isLeaving) return "the host is being removed from the cluster";
     if (!root.readiness.isReady) return root.readiness.blocker;
     if (this.#isMostlyBroken) return this.#describeBroken();
     if (this.#stage.is !== "catchingUp") return "the host is opening its groups";

@@ -8,6 +8,7 @@ import type { StateMachine } from "../../api/state-machine.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../../group/outcomes.js";
 import { deadline, submitProposal, submitRead } from "../../group/requests.js";
 import { call, runTask } from "../../task.js";
+import { isBeingRemoved } from "../departures/marks.js";
 import type { FormatGate } from "../format-gate.js";
 import { listOf, type Root } from "../host-view.js";
 import type { HostedGroup, LocalGroups } from "../lifecycle/local-groups.js";
@@ -149,8 +150,11 @@ export class GroupCalls<Machine extends StateMachine> {
     if (placed?.length === 0)
       return notExecuted("overloaded", "no host can take a new group: add a host, or cancel a retirement");
     const chosen = known.filter((each) =>
-      members === null ? (placed ?? voters).includes(each.id) : members.includes(each.name),
+      members === null
+        ? (placed ?? voters).includes(each.id) && !isBeingRemoved(this.#root, each.id)
+        : members.includes(each.name),
     );
+    if (chosen.some(({ id }) => isBeingRemoved(this.#root, id))) return retiringHost(name);
     const missing = members?.find((member) => !known.some((each) => each.name === member));
     if (missing !== undefined || chosen.length === 0)
       return refused(
@@ -272,7 +276,7 @@ export function refused(code: "invalidArgument" | "unknownMember", message: stri
 }
 
 export function retiringHost(name: string): RaftError {
-  const message = `the group "${name}" cannot be created on a host that is retiring: use another host`;
+  const message = `the group "${name}" cannot be created on a host that is retiring or being removed: use another host`;
   return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "elsewhere", reason: "hostRetiring" });
 }
 

@@ -10,6 +10,7 @@
  *
  * Commands: kind u8 (1 create, 2 remove at once, 4 begin to remove), name text, and for create the configuration as a blob; kind u8
  * (3 place), and a `PlacementAt`; or kind u8 (5 free), and a u32 for each group. Result: outcome u8, group u32.
+ * Kind 8 (mark) has a `RemovalMark`, and kind 9 (unmark) the index of one as a u64. In a snapshot, kind 8 has both.
  * Each snapshot chunk: the list's index u64, count u32, then for each group: group u32, name text, configuration blob. Once a
  * placement has been recorded, the first chunk ends with a `PlacementAt`. A chunk of any other state has `SECTION` and the kind u8 of
  * the command that creates that state after the index, and exists only if there is such state. Kind 4 continues with count and groups.
@@ -30,6 +31,8 @@ const REMOVE = 2;
 const PLACE = 3;
 const BEGIN_REMOVAL = 4;
 const FREE = 5;
+const MARK = 8;
+const UNMARK = 9;
 /** No chunk has this many groups. */
 const SECTION = 2 ** 32 - 1;
 const GROUPS_PER_CHUNK = 500;
@@ -63,6 +66,32 @@ const placementAt = struct<PlacementAt>({
   revision: u64,
   placement: optional(struct<Placement>({ replicas: u8, hosts: listOf(placedHost, MAX_MEMBERS, "hosts") })),
 });
+
+/** Bars new replicas on hosts whose removal is being checked (../departures/marks.ts). */
+export interface RemovalMark {
+  /** The host whose call has set it. */
+  readonly owner: MemberId;
+  readonly hosts: readonly MemberId[];
+}
+
+const removalMark = struct<RemovalMark>({
+  owner: text(MAX_MEMBER_ID_BYTES),
+  hosts: listOf(text(MAX_MEMBER_ID_BYTES), MAX_MEMBERS, "hosts"),
+});
+
+export function encodeMark(mark: RemovalMark): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(MARK);
+  removalMark.write(writer, mark);
+  return writer.finish();
+}
+
+export function encodeUnmark(index: Index): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(UNMARK);
+  writer.u64(index);
+  return writer.finish();
+}
 
 /** Replaces the placement if it is still at `revision`. Null ends it. */
 export function encodePlacement(revision: Index, placement: Placement | null): Uint8Array {
@@ -133,6 +162,8 @@ export class GroupList implements StateMachine {
   placement: Placement | null = null;
   /** The index at which `placement` last changed, or 0. */
   placementRevision: Index = 0;
+  /** By the index of their commands. */
+  readonly marks = new Map<Index, RemovalMark>();
 
   get size(): number {
     return this.#byName.size;
@@ -218,6 +249,9 @@ export class GroupList implements StateMachine {
     if (kind === PLACE) return this.#place(index, reader);
     if (kind === REMOVE || kind === BEGIN_REMOVAL) return this.#remove(index, kind, reader);
     if (kind === FREE) return this.#free(index, reader);
+    if (kind === MARK) this.marks.set(index, removalMark.read(reader));
+    if (kind === UNMARK) this.marks.delete(reader.u64());
+    if (kind === MARK || kind === UNMARK) return encodeOutcome("recorded", 0);
     if (kind !== CREATE) throw new DecodeError("has an unknown type");
     const created = readGroup(reader, index, this.#decode);
     reader.end();
@@ -264,7 +298,9 @@ export class GroupList implements StateMachine {
 
   /** A creation can be so late that its host has already retired, and is no longer recorded at all. */
   #admits(voter: MemberId): boolean {
-    return this.placement?.hosts.some(({ id, stage }) => stage === "active" && (id === voter || isStandInOf(voter, id))) ?? true;
+    const isVoter = (id: MemberId): boolean => id === voter || isStandInOf(voter, id);
+    for (const { hosts } of this.marks.values()) if (hosts.some(isVoter)) return false;
+    return this.placement?.hosts.some(({ id, stage }) => stage === "active" && isVoter(id)) ?? true;
   }
 
   #place(index: Index, reader: ByteReader): Uint8Array {
@@ -283,6 +319,7 @@ export class GroupList implements StateMachine {
       groups: [...this.#byName.values()],
       placed: { revision: this.placementRevision, placement: this.placement },
       removing: [...this.#removing.values()],
+      marks: [...this.marks],
     });
   }
 
@@ -299,6 +336,7 @@ export class GroupList implements StateMachine {
 
   #restoreSection(kind: number, reader: ByteReader): void {
     if (kind === BEGIN_REMOVAL) for (const record of this.#readGroups(reader, reader.u32())) this.#addRemoving(record);
+    else if (kind === MARK) this.marks.set(reader.u64(), removalMark.read(reader));
     else throw new DecodeError("has an unknown section");
   }
 
@@ -313,10 +351,11 @@ interface Contents {
   readonly groups: readonly GroupRecord[];
   readonly placed: PlacementAt;
   readonly removing: readonly GroupRecord[];
+  readonly marks: readonly (readonly [Index, RemovalMark])[];
 }
 
 /** An empty list has one chunk too, which carries its index. */
-function* chunksOf({ knownThrough, groups, placed, removing }: Contents): Iterable<Uint8Array> {
+function* chunksOf({ knownThrough, groups, placed, marks, removing }: Contents): Iterable<Uint8Array> {
   for (let from = 0; from === 0 || from < groups.length; from += GROUPS_PER_CHUNK) {
     const writer = new ByteWriter();
     writer.u64(knownThrough);
@@ -324,6 +363,11 @@ function* chunksOf({ knownThrough, groups, placed, removing }: Contents): Iterab
     if (from === 0 && placed.revision > 0) placementAt.write(writer, placed);
     yield writer.finish();
   }
+  for (const [index, mark] of marks)
+    yield sectionOf(knownThrough, MARK, (writer) => {
+      writer.u64(index);
+      removalMark.write(writer, mark);
+    });
   for (let from = 0; from < removing.length; from += GROUPS_PER_CHUNK)
     yield sectionOf(knownThrough, BEGIN_REMOVAL, (writer) => writeGroups(writer, removing.slice(from, from + GROUPS_PER_CHUNK)));
 }

@@ -3,9 +3,11 @@
  * host's surveys, and responds to those of the others. Each response also carries the number of replicas on its host.
  */
 import type { Index, MemberId, Micros } from "../../../core/types.js";
+import type { Group } from "../../group/group.js";
 import { type Timer, Timers } from "../../timers.js";
 import type { GroupReport, SurveyNote } from "../../wire/notes.js";
 import { encodeNote, MAX_REPORTS } from "../../wire/payload.js";
+import { DEPARTURE_PROTOCOL } from "../format-gate.js";
 import { electionTimeouts, type HostView, hostsOf, listOf, ownIdOf, revisionOf } from "../host-view.js";
 import { reportOf, reportOfLeader, reportOfUnstarted } from "./group-reports.js";
 
@@ -14,7 +16,7 @@ export type Survey = ReadonlyMap<MemberId, readonly GroupReport[]>;
 
 /** The groups that a survey asks for. */
 export type Scope = readonly number[] | "all";
-/** `ledSince` asks for the groups that each host leads, once it has applied that revision of the placement (`leadersQuery`). */
+/** `ledSince` asks for the groups whose leaders were confirmed after their hosts applied that index of the list (`leadersQuery`). */
 export type Selection = Scope | { readonly ledSince: Index };
 
 interface Request {
@@ -39,6 +41,7 @@ interface Run extends Request {
 interface Subject extends HostView {
   /** The replicas that this host runs, or is about to open. */
   readonly replicaCount: number;
+  readonly leaders: { since(index: Index): readonly Group[] | null };
 }
 
 export class GroupSurveys {
@@ -80,7 +83,7 @@ export class GroupSurveys {
     if (note.kind === "groupsResponse") this.#collect(from, note);
     else if (note.kind === "replicaCount") this.replicaCounts.set(from, note.count);
     else if (note.kind !== "leadersQuery") this.#respond(from, note.requestId, note.kind === "groupsQuery" ? note.groups : "all");
-    else if (revisionOf(this.#host.root) >= note.revision) this.#respond(from, note.requestId, { ledSince: note.revision });
+    else if (this.#host.leaders.since(note.revision) !== null) this.#respond(from, note.requestId, { ledSince: note.revision });
   }
 
   /** Repeats, because just after a start, the connection for the request or the one for the response may not be open yet. */
@@ -92,7 +95,9 @@ export class GroupSurveys {
       const connection = peers.connectionTo(id, "main");
       const isResponding = (partial.get(id)?.length ?? 0) > 0;
       if (connection === null || complete.has(id) || isResponding) continue;
-      if (peers.send(connection, encodeNote(0, requestFor(groups, requestId)))) partial.set(id, []);
+      // Release 0.13.0 compares the index with the revision of its placement.
+      const maxIndex = peers.speaks(connection, DEPARTURE_PROTOCOL) ? Number.MAX_SAFE_INTEGER : revisionOf(this.#host.root);
+      if (peers.send(connection, encodeNote(0, requestFor(groups, requestId, maxIndex)))) partial.set(id, []);
     }
     if (isComplete(run) || clock.now() >= deadline) return this.#end(run);
     run.nextRound.startAt(Math.min(deadline, clock.now() + options.heartbeatIntervalMs * 1000), () => this.#ask(run));
@@ -133,7 +138,8 @@ export class GroupSurveys {
 
   /** A node that has not been added to its group yet knows no voters, and is left out. */
   #ownReports(groups: Selection): GroupReport[] {
-    if (groups !== "all" && "ledSince" in groups) return Array.from(this.#host.census.leaders, reportOfLeader);
+    if (groups !== "all" && "ledSince" in groups)
+      return Array.from(this.#host.leaders.since(groups.ledSince) ?? [], reportOfLeader);
     const reports = groups === "all" ? this.#allOwnReports() : groups.flatMap((group) => this.#ownReportOn(group) ?? []);
     return reports.filter(({ voters }) => voters.length > 0);
   }
@@ -156,10 +162,10 @@ export class GroupSurveys {
   }
 }
 
-function requestFor(groups: Selection, requestId: number): SurveyNote {
+function requestFor(groups: Selection, requestId: number, maxIndex: Index): SurveyNote {
   if (groups === "all") return { kind: "groupsRequest", requestId };
   return "ledSince" in groups
-    ? { kind: "leadersQuery", requestId, revision: groups.ledSince }
+    ? { kind: "leadersQuery", requestId, revision: Math.min(groups.ledSince, maxIndex) }
     : { kind: "groupsQuery", requestId, groups };
 }
 

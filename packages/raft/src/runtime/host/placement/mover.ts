@@ -8,12 +8,12 @@
 import type { Configuration } from "../../../core/membership/configuration.js";
 import type { MembershipChange } from "../../../core/membership/membership-change.js";
 import { isCaughtUp } from "../../../core/replication/progress.js";
-import type { Index, MemberId, Micros, Term } from "../../../core/types.js";
+import type { Index, MemberId, Micros } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
-import { submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import type { ProcessResources } from "../../process/process-resources.js";
 import { type Backoff, BackoffPolicy } from "../backoff.js";
+import { isBeingRemoved, type MarkGuard } from "../departures/marks.js";
 import { electionTimeouts, type HostView, hostsText, isHostDown, placementOf, revisionOf } from "../host-view.js";
 import { type Capacity, MAX_REPLICAS } from "../list/capacity.js";
 import { isSettled, type LeaderView, mayComplete, nextStep, type Step } from "./move-rules.js";
@@ -53,6 +53,7 @@ interface Move {
 
 export class Mover {
   readonly #host: HostView;
+  readonly #guard: MarkGuard;
   readonly #capacity: Capacity;
   readonly #hostPolicy: BackoffPolicy;
   readonly #groupPolicy: BackoffPolicy;
@@ -68,7 +69,8 @@ export class Mover {
   #uncompared: Group[] = [];
   #isReading = false;
 
-  constructor(host: HostView, hostProcess: ProcessResources, capacity: Capacity) {
+  constructor(host: HostView, hostProcess: ProcessResources, capacity: Capacity, guard: MarkGuard) {
+    this.#guard = guard;
     this.#host = host;
     this.#capacity = capacity;
     this.#hostPolicy = new BackoffPolicy(hostProcess, electionTimeouts(host.root, 10), 8);
@@ -127,31 +129,30 @@ export class Mover {
     for (const id of this.#hostBackoffs.keys()) if (isHostDown(root, id)) this.#hostBackoffs.delete(id);
     if (this.#isReading) return;
     const batch = this.#nextBatch();
-    if (batch.size === 0) return;
+    if (batch.length === 0) return;
     this.#isReading = true;
-    submitRead(root, "linearizable", undefined, (error) => {
+    this.#guard.read(batch, (error, leaders) => {
       this.#isReading = false;
-      for (const [group, term] of batch) {
+      for (const group of leaders) {
         const assignment = this.#assignments.get(group);
-        // The read says nothing about what was decided between its start and a later election.
-        if (assignment === undefined || group.running?.raft.currentTerm !== term) continue;
+        if (assignment === undefined) continue;
         if (error === null) this.#take(this.#review(group, assignment), group, assignment);
         else assignment.refusal = `its leader cannot read the list of groups: ${error.message}`;
       }
     });
   }
 
-  /** Reviews the moves in progress and the next few assignments. Returns the groups that have a step to take, with their terms. */
-  #nextBatch(): ReadonlyMap<Group, Term> {
-    const batch = new Map<Group, Term>();
+  /** Reviews the moves in progress and the next few assignments. Returns the groups that have a step to take. */
+  #nextBatch(): readonly Group[] {
+    const batch: Group[] = [];
     const groups = new Set(this.#moves.keys());
     for (const group of this.#assignments.keys()) if (groups.add(group).size >= REVIEWS_PER_TICK) break;
     for (const group of groups) {
       const assignment = this.#assignments.get(group);
       if (assignment === undefined) continue;
       const { kind } = this.#review(group, assignment);
-      const hasCapacity = this.#moves.size + batch.size < MAX_MOVES;
-      if (kind === "cancel" || (kind === "change" && hasCapacity)) batch.set(group, group.running?.raft.currentTerm ?? 0);
+      const hasCapacity = this.#moves.size + batch.length < MAX_MOVES;
+      if (kind === "cancel" || (kind === "change" && hasCapacity)) batch.push(group);
       if (this.#assignments.delete(group)) this.#assignments.set(group, assignment);
     }
     return batch;
@@ -269,6 +270,7 @@ export class Mover {
 
   #obstacleOf(group: Group, id: MemberId): string | null {
     if (isHostDown(this.#host.root, id)) return `${memberName(id)} is down: start it, or retire it`;
+    if (isBeingRemoved(this.#host.root, id)) return `${memberName(id)} is being removed`;
     if (this.#capacity.isFull(id)) return `${memberName(id)} already has ${MAX_REPLICAS} replicas: add a host`;
     const failures = [this.#assignments.get(group)?.backoffs.get(id), this.#hostBackoffs.get(id)];
     return failures.find((failure) => this.#hostPolicy.applies(failure, id))?.reason ?? null;

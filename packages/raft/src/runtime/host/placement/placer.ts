@@ -13,12 +13,12 @@ import { memberName } from "../../member-id.js";
 import type { ProcessResources } from "../../process/process-resources.js";
 import type { Task } from "../../task.js";
 import type { PlacementNote } from "../../wire/notes.js";
+import { isBeingRemoved, type MarkGuard } from "../departures/marks.js";
 import { RetireCalls, refusal } from "../departures/retire-calls.js";
-import { Retirements } from "../departures/retirements.js";
+import { type RetirementParts, Retirements } from "../departures/retirements.js";
 import { electionTimeouts, type HostView, hostsOf, isHostDown, pause, placementOf, type Root, revisionOf } from "../host-view.js";
 import type { Capacity } from "../list/capacity.js";
 import { refused } from "../list/group-calls.js";
-import type { GroupSurveys } from "../locating/group-surveys.js";
 import { Announcements } from "./announcements.js";
 import { Mover } from "./mover.js";
 import type { PlacementOptions } from "./options.js";
@@ -32,8 +32,8 @@ const RECORD_TIMEOUTS = 10;
 /** How many election timeouts a restore waits for a group that cannot grow. */
 const GROWTH_TIMEOUTS = 60;
 
-interface Subject extends HostView {
-  readonly surveys: GroupSurveys;
+interface Subject extends HostView, RetirementParts {
+  readonly guard: MarkGuard;
   readonly replicaCount: number;
 }
 
@@ -56,9 +56,9 @@ export class Placer {
     this.#options = options;
     const announcements = new Announcements(root, () => this.#describe());
     this.announcements = announcements;
-    this.mover = new Mover(host, hostProcess, capacity);
+    this.mover = new Mover(host, hostProcess, capacity, host.guard);
     this.#registrar = new Registrar({ root, announcements, replicas: options?.replicas ?? 0 });
-    this.#retirements = new Retirements(root, host.surveys, announcements);
+    this.#retirements = new Retirements(host, announcements);
     this.#calls = new RetireCalls({ root, announcements, recorded: (id) => this.recorded(id) });
   }
 
@@ -120,7 +120,7 @@ export class Placer {
     const placement = this.#placement;
     if (placement === null) return null;
     const root = this.#root;
-    const hosts = placement.hosts.filter(({ id }) => hostsOf(root).includes(id));
+    const hosts = placement.hosts.filter(({ id }) => hostsOf(root).includes(id) && !isBeingRemoved(root, id));
     const hasCapacity = (id: MemberId): boolean => !this.#capacity.isFull(id);
     return votersOf({ ...placement, hosts }, name, [(id) => hasCapacity(id) && !isHostDown(root, id), hasCapacity]);
   }

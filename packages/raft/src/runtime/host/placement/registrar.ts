@@ -72,8 +72,8 @@ export class Registrar {
     const { root } = this.#parts;
     const now = root.clock.now();
     // A host that is not a member does not know the list.
-    const problem =
-      root.state === "running" && listOf(root) !== "notStarted" ? (this.disagreement ?? shortageIn(placementOf(root))) : null;
+    const isMember = root.state === "running" && listOf(root) !== "notStarted";
+    const problem = isMember ? (this.disagreement ?? shortageIn(placementOf(root)) ?? dominantZoneIn(placementOf(root))) : null;
     this.#problemSince = problem === null ? null : (this.#problemSince ?? now);
     const warning = now - (this.#problemSince ?? now) >= electionTimeouts(root, GRACE_TIMEOUTS) ? problem : null;
     // Without a leader, a warning would be reported as the reason why there is none.
@@ -87,6 +87,18 @@ function shortageIn(placement: Placement | null): string | null {
   const count = placement?.hosts.filter(takesGroups).length ?? 0;
   if (placement === null || count >= placement.replicas) return null;
   return `placement has only ${count} ${count === 1 ? "host" : "hosts"} for ${placement.replicas} replicas, so the groups have too few voters: add a host, or lower placement.replicas`;
+}
+
+/**
+ * Every host votes in group 0 whatever its zone, and no host is ready without that group's majority. A cluster in one zone, such as on
+ * a developer's machine, has not asked to survive the loss of a zone.
+ */
+function dominantZoneIn(placement: Placement | null): string | null {
+  const zones = placement?.hosts.filter(({ isVoter }) => isVoter).map(({ zone }) => zone) ?? [];
+  const countOf = (zone: string): number => zones.filter((each) => each === zone).length;
+  const zone = zones.find((each) => countOf(each) > 1 && countOf(each) < zones.length && 2 * countOf(each) >= zones.length);
+  if (zone === undefined) return null;
+  return `losing the zone ${JSON.stringify(zone)} would leave the hosts without a majority, because it has ${countOf(zone)} of the ${zones.length}: spread them evenly over three or more zones (placement.zone)`;
 }
 
 /** Replaces the placement that this host's list has now. Returns false if another change came first. */

@@ -31,6 +31,8 @@ const NEVER: Micros = Number.MAX_SAFE_INTEGER;
 export class Routing {
   /** How this host's commands and queries have ended. Of a watch, only the first query counts. */
   readonly outcomes = { executed: 0, "not-executed": 0, unknown: 0 };
+  /** When this host's program last made a call. A watch that continues does not count. */
+  lastCallAt: Micros | null = null;
   readonly #root: Root;
   readonly #outbox: Outbox;
   readonly #incoming: IncomingCalls;
@@ -67,6 +69,7 @@ export class Routing {
       return null;
     }
     const now = this.#root.clock.now();
+    if (request.previous === undefined) this.lastCallAt = now;
     const call = new Call(this.#parts, request, request.previous === undefined ? now + micros(request.timeoutMs) : NEVER, settle);
     this.#calls.add(call);
     this.#quotas.count(request.name, quotaOf(request), request.message.length, 1);

@@ -48,3 +48,17 @@ test("fewer hosts than replicas cause a warning, until a host is added", () => {
   world.settle();
   expect(warnings()).toBe("");
 });
+
+test.each([
+  ["xxxyz", 'losing the zone "x" would leave the hosts without a majority, because it has 3 of the 5'],
+  ["xxyy", "because it has 2 of the 4"],
+  ["xxyyz", null],
+  ["xxx", null],
+])("with the zones %s, the warning about a zone is %j", (zones, warning) => {
+  const names = "abcde".slice(0, zones.length);
+  const world = new PlacedHosts(names, "", {
+    each: (name) => ({ placement: { replicas: 3, zone: zones.charAt(names.indexOf(name)) } }),
+  });
+  world.run(15_000);
+  expect(world.at("a").host.root.status().warnings).toEqual(warning === null ? [] : [expect.stringContaining(warning)]);
+});

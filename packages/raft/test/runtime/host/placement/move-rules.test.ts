@@ -3,12 +3,9 @@ import { describe, expect, test } from "vitest";
 import type { Configuration } from "../../../../src/core/membership/configuration.js";
 import { changed, joint, leftJoint } from "../../../../src/core/membership/membership-change.js";
 import { placeholderId } from "../../../../src/runtime/group/membership/membership.js";
-import { judgeRetirement } from "../../../../src/runtime/host/departures/retirement-verdict.js";
-import { standInFor } from "../../../../src/runtime/host/list/stand-in.js";
 import { type LeaderView, mayComplete, nextStep } from "../../../../src/runtime/host/placement/move-rules.js";
 import { rankedHosts, votersOf } from "../../../../src/runtime/host/placement/placement.js";
 import { memberName } from "../../../../src/runtime/member-id.js";
-import type { GroupReport } from "../../../../src/runtime/wire/notes.js";
 import { SeededRandom } from "../../../../src/sim/ports/random.js";
 import { upTo } from "../recovery-world.js";
 import { configurationOf, hostOf, idOf, idsOf, placementOn, recordOf } from "./samples.js";
@@ -153,74 +150,5 @@ describe("the next step", () => {
     const zones = "xyzyx";
     const hosts = "abcde".split("").map((name, at) => hostOf(name, { zone: zones.charAt(at) }));
     expect(decide({ ...viewOf({ voters: "cde" }), placement: { replicas: 3, hosts } })).toBe("+a-e");
-  });
-});
-
-describe("a group's standing when host d retires", () => {
-  const report = (voters: readonly string[], lastTerm = 2): GroupReport => ({
-    group: 1,
-    isRunning: true,
-    lastIndex: 9,
-    lastTerm,
-    voters,
-    votersOutgoing: [],
-  });
-  const record = { group: 1, name: "g", founding: configurationOf("abd") };
-
-  function standing(voters: readonly string[], responding: string, leader: GroupReport | null = null, retiring = "d") {
-    const all = new Map(idsOf(responding).map((id) => [id, [report(voters)]]));
-    const led = new Map(leader === null ? [] : [[idOf("a"), [leader]]]);
-    return judgeRetirement(idOf("d"), { led, all, hosts: idsOf("abcde"), retiring: idsOf(retiring) })(record);
-  }
-
-  test("its leader decides, unless another has been elected since", () => {
-    expect(standing(idsOf("abc"), "abc", report(idsOf("abc")))).toBe("clear");
-    expect(standing(idsOf("abc"), "abc", report(idsOf("abcd")))).toBe("listed");
-    expect(standing(idsOf("abd"), "abd", report(idsOf("abc"), 1))).toBe("needed");
-  });
-
-  test.each([
-    ["abc", "abcd", "d", "leaderless"],
-    ["abc", "ad", "d", "unreported"],
-    ["ab", "a", "d", "unreported"],
-    ["ab", "ab", "d", "leaderless"],
-    ["az", "a", "d", "leaderless"],
-    ["abc", "ab", "d", "leaderless"],
-    ["abc", "a", "d", "unreported"],
-    ["abd", "a", "d", "unreported"],
-    ["abd", "ab", "d", "needed"],
-    ["abd", "d", "d", "needed"],
-    ["abd", "a", "bd", "needed"],
-    ["adz", "a", "d", "needed"],
-    ["d", "a", "d", "needed"],
-    ["abc", "", "d", "unreported"],
-  ])(
-    "without a leader, with the voters %s, of which %s respond and %s retire, it is %s",
-    (voters, responding, retiring, expected) => {
-      expect(standing(idsOf(voters), responding, null, retiring)).toBe(expected);
-    },
-  );
-
-  test.each([
-    ["abe", "abc"],
-    ["abc", "abe"],
-  ])("a silent quorum of either half of the joint configuration %s/%s can have passed it on to d", (voters, outgoing) => {
-    const joint = { ...report(idsOf(voters)), votersOutgoing: idsOf(outgoing) };
-    const all = new Map(idsOf("bc").map((id) => [id, [joint]]));
-    const judge = judgeRetirement(idOf("d"), { led: new Map(), all, hosts: idsOf("abcde"), retiring: idsOf("d") });
-    expect(judge(record)).toBe("unreported");
-  });
-
-  test.each([
-    ["abc", "leaderless"],
-    ["ab", "unreported"],
-  ])("if the voters %s are silent, and d has closed the group or has failed in it, it is %s", (voters, expected) => {
-    const all = new Map([[idOf("d"), [{ ...report(idsOf(voters)), isRunning: false }]]]);
-    const judge = judgeRetirement(idOf("d"), { led: new Map(), all, hosts: idsOf("abcde"), retiring: idsOf("d") });
-    expect(judge(record)).toBe(expected);
-  });
-
-  test("an unfinished restore holds up only its own host", () => {
-    expect(["d", "a"].map((host) => standing(standInFor(recordOf(host)).voters, host))).toEqual(["restoring", "leaderless"]);
   });
 });

@@ -101,7 +101,7 @@ test("a retirement waits for a host that holds the only replica of a group", () 
   const [only = ""] = world.groupsOn("c");
   world.kill("c");
   world.run(5000);
-  expect(() => world.retire("c", "a", 100_000)).toThrow(`"${only}" cannot move, because too few of its hosts are running`);
+  expect(() => world.retire("c", "a", 100_000)).toThrow(`"${only}" cannot move, because it has no leader: start c.`);
   world.start("c");
   world.until("c is gone", () => hostNames(world) === "ab", 60_000);
   expect(world.valuesOf(only)).toEqual([1]);
@@ -113,8 +113,8 @@ test("a leaderless group holds up the retirement of a silent host until enough o
   expect(leaderless).not.toEqual([]);
   for (const name of "de") world.kill(name);
   world.run(5000);
-  expect(() => world.retire("e", "a", 100_000)).toThrow(/cannot move, because too few of its hosts are running/);
-  expect(() => world.retire("d", "a", 100_000)).toThrow(/cannot move, because it has no leader, and may need the retiring host/);
+  expect(() => world.retire("e", "a", 100_000)).toThrow("cannot move, because it has no leader: start d, e.");
+  expect(() => world.retire("d", "a", 100_000)).toThrow("cannot move, because it has no leader: start d, e.");
   world.start("d");
   world.until("d is gone", () => placementOf(world.at("a").host.root)?.hosts.length === 3, 120_000);
   world.settle();
@@ -123,6 +123,7 @@ test("a leaderless group holds up the retirement of a silent host until enough o
 
 test("a program's learner stays until its host retires, and its voters cannot be changed", async () => {
   const world = new PlacedHosts("abcde").populate(1);
+  world.until("all voters know the leader", () => world.hosts.filter(({ name }) => world.node(name, "g0").leader()).length === 3);
   const voters = world.votersOf("g0");
   const [outsider = ""] = "abcde".split("").filter((name) => !voters.includes(name));
   const api = world.api(voters.charAt(0));
@@ -260,6 +261,7 @@ test("a group that has lost its quorum with a removed host causes a warning", ()
 
 test("a leader takes no step on a read of the list from an earlier term", () => {
   const world = new PlacedHosts("abcd", "", { options: { balanceLeaders: false } }).populate(1);
+  world.until("all voters know the leader", () => world.hosts.filter(({ name }) => world.node(name, "g0").leader()).length === 3);
   const via = world.at("a").host.root.leader()?.name ?? "";
   const voters = Array.from(world.votersOf("g0"));
   const [leader = "", retiring = ""] = voters.filter((name) => name !== via);
@@ -290,4 +292,29 @@ test("a pending addition holds up a retirement, which names it, and can still be
   expect(() => world.retire("d", "a", 30_000)).toThrow("the addition of typo is still in progress");
   world.result((done) => world.at("a").host.placer.cancelRetirement("d", undefined, done));
   expect(world.status().hosts.filter(({ retiring }) => retiring)).toEqual([]);
+});
+
+test("a cancellation also cancels a mark that is still being committed", () => {
+  const world = new PlacedHosts("abcd").populate(2);
+  const { root, placer } = world.at("a").host;
+  const leader = world.at(root.leader()?.name ?? "").host.root;
+  const before = leader.running?.raft.lastLogIndex ?? 0;
+  const giveUp = placer.retire("d", { timeoutMs: undefined, onProgress: null }, () => undefined);
+  world.until("the leader has the mark", () => (leader.running?.raft.lastLogIndex ?? 0) > before);
+  giveUp?.("aborted");
+  world.result((done) => placer.cancelRetirement("d", undefined, done));
+  world.run(20_000);
+  expect([isMarked(world), hostNames(world)]).toEqual([false, "abcd"]);
+});
+
+test("a dead host stays while a group needs it beside a failed replica", () => {
+  const world = new PlacedHosts("abcde").populate(1);
+  const [failed = "", retiring = ""] = world.votersOf("g0");
+  const via = Array.from("abcde").find((name) => !world.votersOf("g0").includes(name));
+  world.node(failed, "g0").fail("the database is corrupt");
+  world.kill(retiring);
+  expect(() => world.retire(retiring, via, 100_000)).toThrow(`it has no leader: start ${retiring}.`);
+  world.restart(retiring);
+  world.retire(retiring, via);
+  expect(world.valuesOf("g0")).toEqual([1]);
 });

@@ -1,0 +1,86 @@
+/** Collects the groups' releases of departing hosts, in rounds of surveys. verdict.ts judges each round. */
+import type { Index, MemberId } from "../../../core/types.js";
+import { refuseIfStopped } from "../../group/requests.js";
+import { call, type Task } from "../../task.js";
+import { hostsOf, hostsText, listOf, pause, type Root } from "../host-view.js";
+import type { GroupRecord } from "../lifecycle/group-files.js";
+import { hasStandIn } from "../list/stand-in.js";
+import type { GroupSurveys, Selection, Survey } from "../locating/group-surveys.js";
+import type { ConfirmedLeaders } from "./confirmed-leaders.js";
+import { type Departure, judgeDeparture, type Standing } from "./verdict.js";
+
+export interface ReleaseParts {
+  readonly root: Root;
+  readonly surveys: GroupSurveys;
+  readonly leaders: ConfirmedLeaders;
+}
+
+/** The names of the listed groups by their standing. */
+export interface Round extends Readonly<Record<Exclude<Standing, "released">, readonly string[]>> {
+  /** The hosts that have not responded. Any of them may hold a group, because the reports of the others can be stale. */
+  readonly down: readonly MemberId[];
+  /** The unconfirmed groups of which no replica has real voters yet. */
+  readonly restoring: readonly string[];
+}
+
+export class Releases {
+  readonly #parts: ReleaseParts;
+  readonly #departure: Departure;
+  readonly #markedAt: Index;
+  /** A release lasts, so a group that is between two leaders in a later round does not hold up the departure. */
+  readonly #released = new Map<number, "released" | "weakened">();
+
+  /** `markedAt` is the index in group 0 at which the hosts were marked. */
+  constructor(parts: ReleaseParts, departure: Departure, markedAt: Index) {
+    this.#parts = parts;
+    this.#departure = departure;
+    this.#markedAt = markedAt;
+  }
+
+  /** Throws if this host stops. */
+  *nextRound(): Task<Round> {
+    const { root, leaders } = this.#parts;
+    while (root.isUp && leaders.since(this.#markedAt) === null) yield* pause(root);
+    const led = yield* this.#survey({ ledSince: this.#markedAt });
+    const all = yield* this.#survey("all");
+    const list = listOf(root);
+    const hosts = hostsOf(root);
+    const standingOf = judgeDeparture(this.#departure, { led, all, hosts });
+    const groups: Record<Standing, GroupRecord[]> = { released: [], weakened: [], needed: [], unconfirmed: [] };
+    for (const record of list === "notStarted" ? [] : list.groups) {
+      const standing = standingOf(record.group);
+      if (standing === "needed") this.#released.delete(record.group);
+      else if (standing !== "unconfirmed") this.#released.set(record.group, standing);
+      groups[this.#released.get(record.group) ?? standing].push(record);
+    }
+    const filled = new Set([...all.values()].flat().flatMap((report) => (hasStandIn(report) ? [] : report.group)));
+    return {
+      weakened: namesOf(groups.weakened),
+      needed: namesOf(groups.needed),
+      unconfirmed: namesOf(groups.unconfirmed),
+      down: hosts.filter((id) => !all.has(id)),
+      restoring: namesOf(groups.unconfirmed.filter(({ group, founding }) => hasStandIn(founding) && !filled.has(group))),
+    };
+  }
+
+  *#survey(groups: Selection): Task<Survey> {
+    const { root, surveys } = this.#parts;
+    const ask = (): Task<Survey> => call((done) => surveys.run({ groups, onEnd: (result) => done(null, result) }));
+    const survey: Survey = root.isUp ? yield* ask() : new Map();
+    const stop = refuseIfStopped(root);
+    if (stop !== null) throw stop;
+    return survey;
+  }
+}
+
+function namesOf(records: readonly GroupRecord[]): readonly string[] {
+  return records.map(({ name }) => name);
+}
+
+/** What makes an unconfirmed group release the hosts, without a loss. */
+export function remedyFor(name: string, { down, restoring }: Round): string {
+  if (down.length > 0) return `start ${hostsText(down)}`;
+  return restoring.includes(name)
+    ? "finish its restore, or repeat the restore if it was interrupted"
+    : "check its replicas with quorate status --group";
+}

@@ -1,0 +1,57 @@
+/**
+ * Sets and withdraws the marks of this host's removals. A mark belongs to the call that has set it. A host withdraws the marks that its
+ * calls have left behind, as after a crash, and the leader of group 0 withdraws those of former hosts.
+ *
+ * A call's membership change goes to the leader before the withdrawal of its mark, so it is either earlier in the log, or lost.
+ */
+import type { Index, MemberId } from "../../../core/types.js";
+import type { ProposeResult } from "../../api/node.js";
+import { submitProposal } from "../../group/requests.js";
+import { call, type Task } from "../../task.js";
+import { hostsOf, listOf, ownIdOf, type Root } from "../host-view.js";
+import { encodeMark, encodeUnmark } from "../list/group-list.js";
+
+export class RemovalMarks {
+  readonly #root: Root;
+  /** The marks whose calls are in progress. */
+  readonly #held = new Set<Index>();
+  /** While a proposal is in flight, a mark may belong to a call that does not know its index yet. */
+  #proposals = 0;
+
+  constructor(root: Root) {
+    this.#root = root;
+  }
+
+  /** Returns the mark's index, which the caller must pass to `withdraw`. */
+  *set(hosts: readonly MemberId[], timeoutMs: number): Task<Index> {
+    const command = encodeMark({ owner: ownIdOf(this.#root) ?? "", hosts });
+    this.#proposals += 1;
+    try {
+      const { index } = yield* call<ProposeResult>((done) => submitProposal(this.#root, command, timeoutMs, done));
+      this.#held.add(index);
+      return index;
+    } finally {
+      this.#proposals -= 1;
+    }
+  }
+
+  /** Calls back after one attempt. If that fails, `tick` repeats it. */
+  withdraw(index: Index, done: () => void = () => undefined): void {
+    this.#held.delete(index);
+    this.#proposals += 1;
+    submitProposal(this.#root, encodeUnmark(index), this.#root.options.electionTimeoutMs, () => {
+      this.#proposals -= 1;
+      done();
+    });
+  }
+
+  /** Called once per heartbeat interval. */
+  tick(): void {
+    const root = this.#root;
+    const list = listOf(root);
+    if (list === "notStarted" || this.#proposals > 0) return;
+    const leads = root.running?.raft.role === "leader";
+    for (const [index, { owner }] of list.marks)
+      if (owner === ownIdOf(root) ? !this.#held.has(index) : leads && !hostsOf(root).includes(owner)) this.withdraw(index);
+  }
+}

@@ -1,0 +1,164 @@
+/** A release must last until the host is gone, and the host must leave without failing a call. */
+import { expect, test } from "vitest";
+import type { WantedChange } from "../../../../src/runtime/group/membership/membership.js";
+import { submitChange } from "../../../../src/runtime/group/requests.js";
+import { isBeingRemoved } from "../../../../src/runtime/host/departures/marks.js";
+import { hostsOf, listOf } from "../../../../src/runtime/host/host-view.js";
+import type { RaftError } from "../../../../src/runtime/index.js";
+import { namesOf, PlacedHosts } from "../placement/placed-hosts.js";
+import { CHANGE } from "../recovery-world.js";
+import { commandOf } from "../virtual-hosts.js";
+
+const manual = (names: string, standby = "") => new PlacedHosts(names, standby, { options: { placement: undefined } });
+const isMarked = (world: PlacedHosts, name: string, via: string) => isBeingRemoved(world.at(via).host.root, world.idOf(name));
+
+function start(world: PlacedHosts, via: string, wanted: WantedChange) {
+  const call: { outcome?: RaftError | null } = {};
+  world
+    .at(via)
+    .host.removal.submit(wanted, { ...CHANGE, timeoutMs: 120_000 }, (error) => Object.assign(call, { outcome: error }));
+  return call;
+}
+
+/** The group g on b, c and d has released d, whose removal waits for a group on f, which is down. */
+function heldRemoval() {
+  const world = manual("abcdef");
+  world.create("b", "g", ["b", "c", "d"]);
+  world.write("b", "g", 1);
+  world.create("f", "held", ["f"]);
+  world.kill("f");
+  const call = start(world, "a", { kind: "members", remove: ["d"] });
+  world.run(5000);
+  return { world, call };
+}
+
+function changeGroup(world: PlacedHosts, via: string, group: string, wanted: WantedChange): void {
+  world.result((done) => submitChange(world.node(via, group), wanted, { ...CHANGE, timeoutMs: 5000 }, done));
+}
+
+test.each(["b", "c"])("a group cannot come to depend on a marked host, if %s is asked", (via) => {
+  const { world, call } = heldRemoval();
+  world.transfer("b", "g", "b");
+  expect(() => changeGroup(world, via, "g", { kind: "members", remove: ["c"] })).toThrow("must not come to depend on d");
+  world.restart("f");
+  world.until("d is removed", () => call.outcome === null);
+  world.run(5000);
+  expect(world.valuesOf("g")).toEqual([1]);
+});
+
+test("a new leader whose list lacks the mark does not undo the release", () => {
+  const world = manual("abcdef");
+  world.create("b", "g", ["b", "c", "d"]);
+  world.write("b", "g", 1);
+  world.create("f", "held", ["f"]);
+  const [leader = "", stale = ""] = world.at("a").host.root.leader()?.name === "c" ? "cb" : "bc";
+  world.transfer("b", "g", leader);
+  world.kill("f");
+  world.run(3000);
+  world.at(stale).host.root.received = () => undefined;
+  start(world, "a", { kind: "members", remove: ["d"] });
+  world.run(5000);
+  world.transfer("b", "g", stale);
+  expect(isMarked(world, "d", stale)).toBe(false);
+  expect(() => changeGroup(world, stale, "g", { kind: "members", remove: [leader] })).toThrow("was not finished");
+  expect(world.votersOf("g")).toBe("bcd");
+});
+
+test("a marked host takes no new replica, until a refusal withdraws the mark", () => {
+  const { world, call } = heldRemoval();
+  expect(() => world.create("b", "named", ["d"])).toThrow(expect.objectContaining({ reason: "hostRetiring" }));
+  world.create("b", "other", ["b"]);
+  world.write("b", "other", 1);
+  const add = [{ name: "d", address: world.at("d").address }];
+  expect(() => changeGroup(world, "b", "other", { kind: "members", add })).toThrow("whose removal is in progress");
+  world.until("the removal is refused", () => call.outcome !== undefined, 200_000);
+  expect([call.outcome?.reason, isMarked(world, "d", "a")]).toEqual(["groupsStranded", false]);
+  world.until("d is promoted", () => world.votersOf("other") === "bd");
+});
+
+test.each(["restarts", "is removed"])("a mark is withdrawn when its caller's host crashes and %s", (fate) => {
+  const { world } = heldRemoval();
+  world.kill("a");
+  world.restart("f");
+  expect(isMarked(world, "d", "b")).toBe(true);
+  if (fate === "restarts") world.restart("a");
+  else world.changeHosts({ remove: "a" }, "b");
+  world.until("the mark is gone", () => !isMarked(world, "d", "b"));
+  expect(namesOf(hostsOf(world.at("b").host.root))).toContain("d");
+});
+
+test("a mark survives a snapshot of the list", () => {
+  const { world } = heldRemoval();
+  for (const name of "pqrstuvw") world.create("b", name, ["b"]);
+  world.restart("f");
+  world.restart("e");
+  const list = listOf(world.at("e").host.root);
+  expect(world.at("e").host.root.running?.raft.snapshot.lastIncludedIndex).toBeGreaterThan(0);
+  expect(list === "notStarted" ? [] : [...list.marks.values()]).toEqual([{ owner: world.idOf("a"), hosts: [world.idOf("d")] }]);
+});
+
+test("a leader that is cut off from its group releases nobody", () => {
+  const world = manual("abcde");
+  world.create("b", "g", ["b", "c", "e"]);
+  world.write("b", "g", 1);
+  world.transfer("b", "g", "b");
+  world.run(3000);
+  // The group is idle, so its leader does not notice.
+  for (const name of "ce") world.node(name, "g").received = () => undefined;
+  expect(() => world.changeHosts({ remove: "d" })).toThrow(expect.objectContaining({ reason: "groupsStranded", value: ["g"] }));
+});
+
+test("replacing all hosts of the groups at once is refused", () => {
+  const world = new PlacedHosts("abc", "def").populate(3);
+  expect(() => world.changeHosts({ add: "def", remove: "abc" })).toThrow(expect.objectContaining({ reason: "groupsStranded" }));
+  expect(namesOf(hostsOf(world.at("a").host.root))).toBe("abc");
+});
+
+test.each(["retire", "remove"])("a load balancer that polls readiness sees no failure during %s", async (how) => {
+  const world = new PlacedHosts("abcd").populate(8);
+  const api = world.api("d");
+  const events: string[] = [];
+  api.onReplica(() => () => void events.push("cleanup"));
+  api.readiness();
+  await world.pass(2000);
+  const [calls, failures]: [Promise<unknown>[], unknown[]] = [[], []];
+  const departure = how === "retire" ? world.api("a").retire("d") : world.api("a").membership.remove("d");
+  // It polls every three seconds, and gives up on the host after three failures.
+  for (let [step, failed] = [0, 0]; failed < 3; step += 1) {
+    if (step % 30 === 0) failed = api.readiness().ready ? 0 : failed + 1;
+    const group = world.groups[step % 8] ?? "";
+    const call = step % 10 === 0 ? api.createGroup(`new ${step}`) : api.route(group).propose(commandOf(step));
+    calls.push(call.catch((error: unknown) => failures.push(error)));
+    await world.pass(100);
+  }
+  await world.settled(Promise.all([departure, ...calls]));
+  expect([failures, (await world.settled(api.failed)).code]).toEqual([[], "removed"]);
+  expect(events).toContain("cleanup");
+});
+
+test("a host that never becomes idle is removed in the end, and its calls in flight get their results", async () => {
+  const world = new PlacedHosts("abcd").populate(8);
+  const api = world.api("d");
+  const outcomes = new Set<string>();
+  const calls: Promise<unknown>[] = [];
+  const retired = world.api("a").retire("d");
+  for (const end = world.now + 60; world.at("d").host.root.isUp && world.now < end; await world.pass(20)) {
+    const proposed = api.route(world.groups[calls.length % 8] ?? "").propose(commandOf(2));
+    calls.push(
+      proposed.then(
+        () => outcomes.add("executed"),
+        ({ outcome }: RaftError) => outcomes.add(outcome),
+      ),
+    );
+  }
+  await world.settled(Promise.all([retired, ...calls]));
+  expect([...outcomes].sort()).toEqual(["executed", "not-executed"]);
+});
+
+test.each(["c", "d"])("the hosts can change while %s runs release 0.13.0", (older) => {
+  const world = new PlacedHosts("abcde", "", { older: new Set(older) }).populate(6);
+  world.retire("e");
+  world.changeHosts({ remove: "d" });
+  world.settle();
+  for (const group of world.groups) expect([world.votersOf(group), world.valuesOf(group)]).toEqual(["abc", [1]]);
+});
