@@ -38,11 +38,11 @@ const { z } = require("zod");
 const READS_TAGS = { readsTags: true };
 /** The runtime refuses a proxy, which repeats the call. */
 const REFUSES_PROXIES = { refusesProxies: true };
-/** The case changes the state even without `saves`, which may repeat a long query. */
+/** The case changes the state even without `saves`, which a query must not do. */
 const WRITES = { writes: true };
 /** The library is not in strict mode, so its writes to the frozen records of a long query are ignored. Such queries skip the case. */
 const WRITES_SILENTLY = { writes: true, ignoresRefusals: true };
-/** The library's copy of a frozen record is read-only too, so editing the copy may repeat a long query. */
+/** The library's copy of a frozen record is read-only too, so editing the copy fails a long query. */
 const COPIES_ATTRIBUTES = { copiesAttributes: true };
 
 const cases = [];
@@ -52,6 +52,9 @@ function save(state, input, value) {
   if (input.saves) state.saved[input.text] = value;
   return value;
 }
+
+/** For a value that shares objects with the state. */
+const saveCopy = (state, input, value) => save(state, input, input.saves ? toolkit.cloneDeep(value) : value);
 
 /** A few orders around one, for algorithms that compare every pair. */
 const neighbors = (state, order) => state.orders.slice(Math.max(0, order.id - 4), order.id + 4);
@@ -121,7 +124,7 @@ for (const [name, copyOf, traits] of [
 
 add("deepmerge applies a patch", (state, order, input) => {
   const patch = { customer: { name: input.text }, lines: input.given.lines.slice(0, 1) };
-  return save(state, input, deepmerge(order, patch, { isMergeableObject: isPlain }));
+  return saveCopy(state, input, deepmerge(order, patch, { isMergeableObject: isPlain }));
 });
 add("deepmerge applies defaults", (state, order, input) =>
   save(
@@ -265,7 +268,7 @@ add(
 );
 add(
   "lodash omits a nested field",
-  (state, order, input) => save(state, input, _.omit(order, "customer.address.zip")),
+  (state, order, input) => saveCopy(state, input, _.omit(order, "customer.address.zip")),
   READS_TAGS,
 );
 add(
@@ -298,7 +301,11 @@ add(
 add(
   "ramda updates and groups",
   (state, order, input) => [
-    save(state, input, R.mergeDeepRight(R.assocPath(["lines", 0, "sku"], input.text, order), { customer: { name: input.text } })),
+    saveCopy(
+      state,
+      input,
+      R.mergeDeepRight(R.assocPath(["lines", 0, "sku"], input.text, order), { customer: { name: input.text } }),
+    ),
     R.map(R.length, R.groupBy(R.path(["customer", "address", "city"]), state.orders)),
     R.uniq(R.pluck("customer", neighbors(state, order))),
     R.clone(order),

@@ -28,7 +28,7 @@ try {
       process.execPath,
       "node_modules/vitest/vitest.mjs",
       "run",
-      ...["upgrade", "jobs-upgrade", "machine-upgrade", "plaintext-upgrade"].map(
+      ...["upgrade", "jobs-upgrade", "machine-upgrade", "classic-upgrade", "plaintext-upgrade"].map(
         (name) => `packages/quorate/test/e2e/${name}.suite.test.ts`,
       ),
       "packages/raft/test/e2e/hosts-upgrade.suite.test.ts",

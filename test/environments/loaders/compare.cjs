@@ -50,15 +50,17 @@ const reset = (state) => void Object.assign(state, structuredClone(shop()));
 const machine = defineMachine({ version: 1, initial: structuredClone(shop()), commands: { call, reset } });
 
 async function compareCase(client, index, text) {
-  const input = () => ({ id: 1, given: orderOf(1), text, saves: true, swaps: TEXTS.indexOf(text) % 2 === 0, now: NOW });
+  const input = (saves = true) => ({ id: 1, given: orderOf(1), text, saves, swaps: TEXTS.indexOf(text) % 2 === 0, now: NOW });
   const model = shop();
   const expected = call(model, index, input());
+  const expectedRead = cases[index].writes ? "refused" : call(shop(), index, input(false));
+  const refused = (error) => (/is read-only/.test(error.message) ? "refused" : error);
   const actual = [
-    await client.read((state) => call(state, index, input())),
+    await client.read((state) => call(state, index, input(false))).catch(refused),
     await client.call(index, structuredClone(input())),
     await client.read((state) => state),
   ];
-  assert.equal(shown([cases[index].name, text, ...actual]), shown([cases[index].name, text, expected, expected, model]));
+  assert.equal(shown([cases[index].name, text, ...actual]), shown([cases[index].name, text, expectedRead, expected, model]));
   await client.reset();
 }
 

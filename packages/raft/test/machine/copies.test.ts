@@ -153,29 +153,22 @@ describe("a shallow copy", () => {
     expect(leader.machine.state.board.title).toBe("new");
   });
 
-  test.each<[string, Edit, number]>([
-    [
-      "keeps the original",
-      assign(({ board }) => ({ spare: board.inner, board: { ...board, inner: { count: 1, cards: [] } } })),
-      0,
-    ],
-    ["keeps the previous version", assign(({ table }) => ({ spare: table, table: { ...table } })), 0],
-    ["hands over an array", assign(({ rows }) => ({ spare: rows, rows: [] })), 0],
-    ["shares elements with the original", assign(({ rows }) => ({ spare: rows, rows: rows.slice(1) })), 1],
-    ["has a child twice", assign(({ table }) => ({ table: { ...table, again: table["k7"] as Row } })), 1],
-    ["is stored twice", (state) => [rename(state), Object.assign(state, { spare: state.board })], 1],
-  ])("that %s causes the right number of warnings about shared objects", (_, edit, count) => {
-    const { leader, commands } = start([edit]);
-    leader.run(commands);
-    expect(leader.warnings).toEqual(list((): unknown => expect.stringContaining("also in another place"), count));
-    logged([edit]);
+  test.each<[string, Edit]>([
+    ["keeps the original", assign(({ board }) => ({ spare: board.inner, board: { ...board, inner: { count: 1, cards: [] } } }))],
+    ["hands over an array", assign(({ rows }) => ({ spare: rows, rows: [] }))],
+  ])("that %s shares no object", (_, edit) => {
+    expect(logged([edit])).toBeGreaterThan(0);
   });
 
   test.each<[string, Edit, string]>([
     ["a symbol", assign(({ board }) => ({ board: { ...board, [Symbol.iterator]: 1 } })), "state.board has the property"],
     ["a property", assign(({ map }) => ({ map: Object.assign(new Map(map), { extra: 1 }) })), "state.map has the property"],
     ["a function", assign(({ board }) => ({ board: { ...board, call() {} } })), "state.board.call is"],
-    ["a cycle", (state) => [rename(state), Object.assign(state.board, { self: state.board })], "contains a cycle"],
+    ["a cycle", (state) => [rename(state), Object.assign(state.board, { self: state.board })], "a cycle"],
+    ["its previous version", assign(({ table }) => ({ spare: table, table: { ...table } })), "are the same object"],
+    ["the original's elements", assign(({ rows }) => ({ spare: rows, rows: rows.slice(1) })), "are the same object"],
+    ["a child twice", assign(({ table }) => ({ table: { ...table, again: table["k7"] as Row } })), "are the same object"],
+    ["two places", (state) => [rename(state), Object.assign(state, { spare: state.board })], "are the same object"],
   ])("with %s is refused", async (_, edit, message) => {
     await expect(start([edit]).leader.client.edit(0)).rejects.toThrow(message);
   });
@@ -239,7 +232,7 @@ describe("a command that is too large", () => {
 
   test.each<[Edit, RegExp]>([
     [
-      assign(({ board }) => ({ spare: board })),
+      assign(({ board }) => ({ spare: board, board: null as never })),
       /: state\.spare takes \d{6} bytes, because .* has moved is logged whole\. Leave it/,
     ],
     [

@@ -62,7 +62,7 @@ test("results and reads are copies, and a query cannot change the state", async 
   const { client, machine } = new LocalLeader(counter);
   const [result, read] = [await client.log(), await client.read((state) => state.log)];
   await client.note("a");
-  await client.read((state) => state.log.pop());
+  await expect(client.read((state) => state.log.pop())).rejects.toThrow("state.log is read-only");
   expect([result, read, machine.state.log, counter().state.log]).toEqual([[], [], ["a"], []]);
   await expect(client.read(async (state) => state.count)).rejects.toThrow("must be synchronous");
 });

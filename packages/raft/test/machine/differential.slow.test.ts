@@ -14,7 +14,8 @@ const FIRST_SEED = Number(process.env["DIFFERENTIAL_FIRST_SEED"] ?? 0);
 const SEEDS = Array.from({ length: Number(process.env["DIFFERENTIAL_SEEDS"] ?? 36) }, (_, index) => FIRST_SEED + index);
 
 interface Programs {
-  run(state: unknown, seed: number, isUnstorable: boolean): string[];
+  run(state: unknown, seed: number, mode?: string): string[];
+  isShared(state: unknown): boolean;
   text(value: unknown): string;
 }
 
@@ -26,7 +27,7 @@ function compile(prologue: string): Programs {
 }
 
 const MODES = [compile(""), compile('"use strict";')] as const;
-const { text } = MODES[0];
+const { text, isShared } = MODES[0];
 
 /**
  * The sizes lie on both sides of each threshold: the overwrites after which an array is rearranged (64), the keys of a frozen object
@@ -53,6 +54,7 @@ function outcomeOf(decode: () => unknown): unknown {
     return decode();
   } catch (error) {
     if (error instanceof Rejection) return error.details;
+    if (error instanceof CommandError && error.message.includes("are the same object")) return "shared";
     return error instanceof CommandError && /not support|cannot store|sparse|would drop/.test(error.message) ? "refused" : error;
   }
 }
@@ -64,7 +66,7 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
   const initial = initialState(size, seed);
   const commands = {
     run(state: object, program: number, ending: string) {
-      const seen = run(state, program, ending === "unstorable");
+      const seen = run(state, program, ending);
       if (ending === "rejects") throw new Rejection("no", seen);
       return seen;
     },
@@ -77,15 +79,16 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
   let model = plainCopy(initial);
 
   const checkQuery = (machine: { read<Result>(query: (state: object) => Result): Result }): void => {
-    const [program, isUnstorable] = [random.below(2 ** 31), random.below(5) === 0];
-    const query = (state: object) => {
-      // A query that only reads 20,000 values goes on with frozen records, where non-strict code cannot write.
-      if (size > 100) void (state instanceof Map ? state.set("first", 1) : Object.assign(state, { first: 1 }));
-      return [run(state, program, isUnstorable), state] as const;
-    };
-    expect(machine.read(text)).toBe(text(model));
-    const [[seen, state], [expected, changed]] = [machine.read(query), query(plainCopy(model))];
-    expect([seen, text(state)]).toEqual([expected, text(changed)]);
+    const [reads, writes, before] = [random.below(2 ** 31), random.below(2 ** 31), text(model)];
+    expect(machine.read(text)).toBe(before);
+    expect(machine.read((state) => run(state, reads, "reads"))).toEqual(run(model, reads, "reads"));
+    // A query that has read 20,000 values goes on with frozen records, where non-strict code cannot tell that its writes fail.
+    if (size > 100) return;
+    const changed = plainCopy(model);
+    const expected = run(changed, writes);
+    const outcome = outcomeOf(() => machine.read((state) => run(state, writes)));
+    const isRefused = outcome instanceof TypeError && outcome.message.includes("is read-only");
+    expect(isRefused || [outcome, text(changed)]).toEqual(isRefused || [expected, before]);
   };
 
   for (let batch = 0; batch < 3; batch += 1) {
@@ -101,9 +104,13 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
       batch === 0 ? running.apply(running.batch(encoded)) : running.pipelined(encoded, new SeededRandom(seed, batch));
     for (const [index, { program, ending }] of steps.entries()) {
       const next = plainCopy(model);
-      const expected = ending === "unstorable" ? "refused" : run(next, program, false);
-      expect(outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array))).toEqual(expected);
-      if (ending === "commits") model = plainCopy(next);
+      const seen = run(next, program, ending);
+      const outcome = outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array));
+      const fails = ending !== "rejects" && isShared(next);
+      // Of two mistakes, either may be reported.
+      if (ending === "unstorable") expect(["refused", fails && "shared"]).toContain(outcome);
+      else expect(outcome).toEqual(fails ? "shared" : seen);
+      if (ending === "commits" && !fails) model = plainCopy(next);
     }
     checkQuery(running.machine);
     expect(text(running.machine.state)).toBe(text(model));
@@ -114,12 +121,15 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
   const [program, isUnstorable, isWrapped] = [random.below(2 ** 31), random.below(5) === 0, random.below(5) === 0];
   const migrate = (state: object): object | undefined => {
     const changed = isWrapped ? plainCopy(state) : state;
-    run(changed, program, isUnstorable);
+    run(changed, program, isUnstorable ? "unstorable" : "commits");
     return isWrapped ? { previous: changed } : undefined;
   };
-  const next = defineMachine({ version: 2, initial, commands, migrations: { 2: migrate } });
+  const next = defineMachine({ version: 2, initial: {}, commands, migrations: { 2: migrate } });
   const migrated = new LocalLeader(next, restored(next, running.machine), context).settle();
-  expect(migrated.executor.status().stateVersion, migrated.warnings.join()).toBe(isUnstorable ? 1 : 2);
-  if (!isUnstorable) model = migrate(model) ?? model;
+  const changed = plainCopy(model);
+  const result = migrate(changed) ?? changed;
+  const fails = isUnstorable || isShared(result);
+  expect(migrated.executor.status().stateVersion, migrated.warnings.join()).toBe(fails ? 1 : 2);
+  if (!fails) model = result;
   expect(text(migrated.machine.state)).toBe(text(model));
 });

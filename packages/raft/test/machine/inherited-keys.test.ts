@@ -35,6 +35,28 @@ describe.each(["constructor", "__proto__", "toString"])("the inherited key %s", 
     expect([await client.run(), await client.read(run)]).toEqual([run(initial()), run(initial())]);
   });
 
+  test.each<[string, (state: State) => unknown]>([
+    ["in the same object", ({ counts }) => (counts[word] = (counts[word] ?? 0) + 1)],
+    ["in a copy of that object", (state) => (state.counts = { ...state.counts, [word]: (state.counts[word] ?? 0) + 1 })],
+    [
+      "in a copy of an element",
+      (state) => (state.indexes = state.indexes.map((index) => ({ ...index, [word]: [Number(index[word])] }))),
+    ],
+  ])("fails a command that reads it, and then stores it %s", async (_, command) => {
+    const { client, state } = start(command);
+    await expect(client.run()).rejects.toThrow(new RegExp(`it read the key "${word}", which state.* inherits .*: use a Map`));
+    expect(state()).toEqual(initial());
+  });
+
+  test("can be stored in an object that it was not read from, and is an ordinary key from then on", async () => {
+    const { client } = start(({ counts, payments }) => {
+      if (isEqual(payments[0], {}) || Reflect.get(payments[0] as object, word) === undefined) return null;
+      counts[word] = Object.hasOwn(counts, word) ? (counts[word] as number) + 1 : 1;
+      return counts[word];
+    });
+    expect([await client.run(), await client.run()]).toEqual([1, 2]);
+  });
+
   test("in an argument does not mislead a library", async () => {
     const { client, calls } = start(({ payments }) => [isEqual, dequal].map((equals) => equals(payments[1], { cents: 2 })));
     expect([await client.run(word), calls()]).toEqual([[true, true], 1]);

@@ -181,31 +181,26 @@ class Comparison {
     for (const [index, input] of commands) {
       const each = this.#cases[index] as Case;
       const expected = encoded(runCase(each, this.model, plainCopy(input)));
-      // The state is a tree, so an object that was stored in two places is now two objects.
-      this.model = plainCopy(this.model);
       await this.#compare(`command: ${each.name}`, results[index] as () => unknown, expected);
-      this.#checkCalls(`command: ${each.name}`, each, false);
+      this.#checkCalls(`command: ${each.name}`, each);
     }
   }
 
-  async checkQueries(
-    type: string,
-    read: (query: (state: Shop) => unknown) => unknown,
-    lengths: readonly number[],
-  ): Promise<void> {
+  async checkQueries(read: (query: (state: Shop) => unknown) => unknown, lengths: readonly number[]): Promise<void> {
     for (const each of this.#cases)
       for (const reads of lengths) {
-        const input = this.#input(reads, this.#random.below(4) === 0);
+        const input = this.#input(reads, false);
         const { orders, width, queue } = this.shape;
         // On a large state, a case can make 20,000 reads by itself.
         const mayBeLong = reads > 0 || Math.max(orders, width, queue) > 250;
-        if (each.ignoresRefusals && reads > 0) continue;
-        const writes = input.saves || each.writes === true;
-        const expected = encoded(runCase(each, writes ? plainCopy(this.model) : this.model, plainCopy(input)));
-        const label = `${type} query after ${reads} reads: ${each.name}`;
+        if (mayBeLong && (each.ignoresRefusals || each.copiesAttributes)) continue;
+        const expected = encoded(each.writes ? "refused" : runCase(each, this.model, plainCopy(input)));
+        const label = `query after ${reads} reads: ${each.name}`;
         this.#calls.clear();
-        await this.#compare(label, () => read((state) => this.#counted(each, state, plainCopy(input))), expected);
-        this.#checkCalls(label, each, mayBeLong && (writes || each.copiesAttributes === true));
+        const query = async () => read((state) => this.#counted(each, state, plainCopy(input)));
+        const refused = (error: unknown) => (String(error).includes("is read-only") ? "refused" : String(error));
+        await this.#compare(label, () => query().catch(refused), expected);
+        this.#checkCalls(label, each);
       }
   }
 
@@ -253,8 +248,8 @@ class Comparison {
     return runCase(each, state, this.#readsClock ? { ...input, now: undefined } : input);
   }
 
-  #checkCalls(label: string, each: Case, writesInLongQuery: boolean): void {
-    const mayRepeat = each.refusesProxies || (each.readsTags && this.shape.hasCollections) || writesInLongQuery;
+  #checkCalls(label: string, each: Case): void {
+    const mayRepeat = each.refusesProxies || (each.readsTags && this.shape.hasCollections);
     const calls = this.#calls.get(each) ?? 0;
     if (calls === 0 || calls > (mayRepeat ? MAX_CALLS : 1)) this.differences.push(`${label}: ${calls} calls`);
   }
@@ -276,10 +271,7 @@ describe.each(SEEDS)("seed %i", (seed) => {
       const results = running.run(prepared.map(({ command }) => command));
       return prepared.map((each, index) => () => each.decode(results[index] as Uint8Array));
     });
-    await comparison.checkQueries("versioned", (query) => running.machine.read(query), [
-      0,
-      seed % 2 === 0 ? LONG : almostLong(seed),
-    ]);
+    await comparison.checkQueries((query) => running.machine.read(query), [0, seed % 2 === 0 ? LONG : almostLong(seed)]);
     await comparison.checkState("the leader", () => running.machine.state);
     await comparison.checkState("a follower", () => replayed(definition, running.log).state);
 
@@ -294,7 +286,7 @@ describe.each(SEEDS)("seed %i", (seed) => {
     const comparison = new Comparison(seed, { readsClock: true });
     const machine = createTestMachine(comparison.definition, { now: NOW, maxEntryBytes: MAX_ENTRY_BYTES });
     await comparison.checkCommands((batch) => batch.map((args) => () => machine.client.run(...args)));
-    await comparison.checkQueries("test", (query) => machine.client.read(query), [seed % 4 === 1 ? LONG : 0]);
+    await comparison.checkQueries((query) => machine.client.read(query), [seed % 4 === 1 ? LONG : 0]);
     await comparison.checkState("the test machine", () => machine.client.read((state) => state));
     await comparison.checkMigration(seed % 4 === 3 ? [LONG] : [], (next) => machine.deploy(next).client.read((state) => state));
     expect(comparison.differences).toEqual([]);

@@ -29,6 +29,20 @@ function unshared(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, unshared(each)]));
 }
 
+function isShared(value: unknown, seen = new Set<unknown>()): boolean {
+  return (
+    isContainer(value) && (seen.has(value) || (seen.add(value).size > 0 && membersOf(value).some((each) => isShared(each, seen))))
+  );
+}
+
+/** Returns the outcome of a command, and the state after it. */
+function modelOf(model: Container, seed: number, rejects: boolean): [outcome: unknown, next: Container] {
+  const next = unshared(model) as Container;
+  const seen = mutate(next, seed);
+  if (rejects) return [seen, model];
+  return isShared(next) ? ["shared", model] : [seen, unshared(next) as Container];
+}
+
 /** Unlike toEqual, this distinguishes the order of keys. */
 const text = (value: unknown): string =>
   inspect(value, { depth: null, maxArrayLength: null, breakLength: Number.POSITIVE_INFINITY });
@@ -131,9 +145,9 @@ test.each(CODECS)("random batches of a versioned machine match plain JavaScript,
       expect(text(unshared(running.machine.state))).toBe(before);
       const results = running.apply(entries);
       for (const [index, [seed, rejects]] of steps.entries()) {
-        const next = unshared(model) as Container;
-        expect(outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array))).toEqual(mutate(next, seed));
-        if (!rejects) model = unshared(next) as Container;
+        const [expected, next] = modelOf(model, seed, rejects);
+        expect(outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array))).toEqual(expected);
+        model = next;
       }
       expect(text(running.machine.read((state) => state))).toBe(text(model));
       expect(text(unshared(restored(definition, [...snapshot]).state))).toBe(before);
@@ -156,9 +170,9 @@ test.each(CODECS)(
       const results = running.pipelined(encoded, random);
       let model = unshared(initial) as Container;
       for (const [index, [program, rejects]] of steps.entries()) {
-        const next = unshared(model) as Container;
-        expect(outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array))).toEqual(mutate(next, program));
-        if (!rejects) model = unshared(next) as Container;
+        const [expected, next] = modelOf(model, program, rejects);
+        expect(outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array))).toEqual(expected);
+        model = next;
       }
       expect(text(unshared(running.machine.state))).toBe(text(model));
     }
@@ -170,6 +184,7 @@ function outcomeOf(decode: () => unknown): unknown {
   try {
     return decode();
   } catch (error) {
-    return error instanceof Rejection ? error.details : error;
+    if (error instanceof Rejection) return error.details;
+    return String(error).includes("are the same object") ? "shared" : error;
   }
 }

@@ -115,7 +115,7 @@ describe("on a test machine", () => {
   it("arguments and results have a size limit", async () => {
     const calls = shop.at(createTestMachine(shop));
     expect(await calls.text(MAX_QUERY_BYTES - 100)).toHaveLength(MAX_QUERY_BYTES - 100);
-    await expect(calls.text(MAX_QUERY_BYTES)).rejects.toThrow(/but the limit is 16777216: return one page at a time/);
+    await expect(calls.text(MAX_QUERY_BYTES)).rejects.toThrow("the limit is 16777216 bytes, so return one page at a time");
     await expect(calls.length("x".repeat(MAX_QUERY_BYTES))).rejects.toMatchObject({ code: "tooLarge" });
   });
 

@@ -21,7 +21,6 @@ describe("array moves", () => {
         for (let id = 0; id < count; id += 1) ids.push(rows.push({ id }));
       },
       shift: ({ rows, ids }) => [rows.shift()?.id, ids.shift()],
-      repeatFirst: ({ rows }) => rows.unshift(rows[0] as { id: number }),
       filter(state) {
         state.rows = state.rows.filter(({ id }) => id !== 7);
         state.ids = state.ids.filter((id) => id !== 7);
@@ -48,14 +47,6 @@ describe("array moves", () => {
     expect(await client.shift()).toEqual([0, 1]);
     expect(log.slice(-2).map(hasMoves)).toEqual([false, false]);
     expect(machine.state.rows[0]).toEqual({ id: 1 });
-  });
-
-  test("do not put one element in two places", async () => {
-    const { client, machine } = new LocalLeader(queue, undefined, withMembers(CURRENT));
-    await client.add(2);
-    await client.repeatFirst();
-    expect(machine.state.rows).toEqual([{ id: 0 }, { id: 0 }, { id: 1 }]);
-    expect(machine.state.rows[0]).not.toBe(machine.state.rows[1]);
   });
 
   test("stay allowed while a member is down, once an array has been long", async () => {
@@ -144,31 +135,6 @@ describe("a command", () => {
     const { client } = new LocalLeader(machine);
     await client.keep();
     await expect(client.free()).rejects.toThrow("state.seats was used after");
-  });
-
-  test("causes a warning only if it leaves one object in two places", async () => {
-    type User = { tags: string[] };
-    const initial: { queue: User[]; current: User; last?: User } = { queue: [{ tags: [] }, { tags: [] }], current: { tags: [] } };
-    const machine = defineMachine({
-      version: 1,
-      initial,
-      commands: {
-        move(state) {
-          state.last = state.current;
-          state.current = { ...(state.queue.shift() as User) };
-        },
-        copy: (state) => void state.queue.push(plainCopy(state.current)),
-        share: (state) => void state.queue.push(state.current),
-      },
-    });
-    const { client, warnings } = new LocalLeader(machine, undefined, withMembers(CURRENT));
-    await client.move();
-    await client.copy();
-    expect(warnings).toEqual([]);
-    await client.share();
-    expect(warnings).toEqual([
-      expect.stringContaining("after the command share, state.queue[2] is an object that is also in another"),
-    ]);
   });
 
   test.each([
@@ -266,15 +232,20 @@ describe("a long array", () => {
 
 describe("a migration's result", () => {
   type State = { list: { id: number }[]; nested: { list?: number[] } };
-  function migrated(migration: (state: State) => unknown, length: number) {
+  function migrated(migration: (state: State) => unknown, length: number, nextInitial?: object) {
     const initial: State = { list: Array.from({ length }, (_, id) => ({ id })), nested: {} };
     const first = new LocalLeader(defineMachine({ version: 1, initial, commands: { idle() {} } })).settle();
-    const next = defineMachine({ version: 2, initial, commands: { idle() {} }, migrations: { 2: migration } });
+    const next = defineMachine({
+      version: 2,
+      initial: (nextInitial ?? initial) as State,
+      commands: { idle() {} },
+      migrations: { 2: migration },
+    });
     return new LocalLeader(next, restored(next, first.machine)).settle();
   }
 
   test.each([3, 10_000])("replaces a state with %i elements if it is a new container", (length) => {
-    const { machine, warnings } = migrated((state) => new Map(state.list.map((row) => [row.id, row])), length);
+    const { machine, warnings } = migrated((state) => new Map(state.list.map((row) => [row.id, row])), length, new Map());
     expect(machine.state).toBeInstanceOf(Map);
     expect([(machine.state as unknown as Map<number, unknown>).size, warnings]).toEqual([length, []]);
   });
@@ -291,10 +262,29 @@ describe("a migration's result", () => {
     expect(machine.state).toEqual({ list: [], nested: {} });
   });
 
-  test("causes a warning if it is a member, and nothing has changed", () => {
-    const { executor, leader, warnings } = migrated((state) => state.nested, 3);
-    expect(leader.warnings()).toEqual(warnings);
-    expect([executor.status().stateVersion, warnings]).toEqual([2, [expect.stringContaining("only returned a part")]]);
+  test.each<[string, (state: State) => unknown]>([
+    ["a member", (state) => state.nested],
+    ["an instance of a class", () => new URL("http://localhost")],
+  ])("that is %s, without a change, is refused only if the state then lacks a key of initial", (_, migration) => {
+    expect(migrated(migration, 3).warnings).toEqual([]);
+    expect(migrated(migration, 3, { inner: [] }).warnings).toEqual([expect.stringContaining("it changed nothing, and returned")]);
+  });
+
+  test.each<[string, (state: State) => unknown]>([
+    ["a new state", ({ list }) => ({ list })],
+    ["the same state", (state) => Reflect.deleteProperty(state, "nested")],
+  ])("that is %s must keep the keys that initial still has", (_, migration) => {
+    expect(migrated(migration, 3).warnings).toEqual([expect.stringContaining('its result lacks the key "nested"')]);
+    expect(Object.keys(migrated(migration, 3, { list: [] }).machine.state)).toEqual(["list"]);
+  });
+
+  test("may lack a key that a later migration brings back", async () => {
+    const shared = { initial: { note: 1 } as { note?: number }, commands: { idle() {} } };
+    const migrations = { 2: (state: { note?: number }) => delete state.note, 3: (state: { note?: number }) => (state.note = 3) };
+    const { client } = createTestMachine(defineMachine({ ...shared, version: 1 })).deploy(
+      defineMachine({ ...shared, version: 3, migrations }),
+    );
+    expect(await client.read((state) => state)).toEqual({ note: 3 });
   });
 
   test.each<[string, (state: State) => unknown]>([
@@ -309,13 +299,12 @@ describe("a migration's result", () => {
   });
 });
 
-test("a query that scans a large state can still sort it and clone it", () => {
+test("a query that scans a large state can still clone it", () => {
   const rows = Object.fromEntries(Array.from({ length: 12_000 }, (_, id) => [`row ${id}`, { id }]));
   const { machine } = new LocalLeader(
     defineMachine({ version: 1, initial: { rows, ids: [1, 2] }, commands: { idle() {} } }),
   ).settle();
   const sum = (state: typeof machine.state) => Object.values(state.rows).reduce((total, { id }) => total + id, 0);
-  expect(machine.read((state) => [sum(state), state.ids.reverse()])).toEqual([71_994_000, [2, 1]]);
   expect(machine.read((state) => [sum(state), structuredClone(state.rows)["row 7"]])).toEqual([71_994_000, { id: 7 }]);
   expect(machine.state.ids).toEqual([1, 2]);
 });
@@ -339,14 +328,15 @@ test.each<[string, (record: { list: unknown[]; table: Record<string, number> }) 
   );
   await client.add();
   const before = await client.read((rows) => rows);
-  await client.read((rows) => {
+  const query = client.read((rows) => {
     for (let reads = 0; reads < 20_001; reads += 1) rows.has(0);
     for (const { list, table } of rows.values()) {
       if (list[0] instanceof Date) Date.prototype.setTime.call(list[0], 1);
       else if (list.length > 0) list.fill(1);
-      else expect(Reflect.set(table, 0, 1)).toBe(true);
+      else Reflect.set(table, 0, 1);
     }
   });
+  await query.catch((error) => expect(String(error)).toContain("is read-only"));
   expect(await client.read((rows) => rows)).toEqual(before);
 });
 
@@ -358,13 +348,6 @@ test("a map that a query has scanned and kept never returns the record of anothe
   for (const _ of [1, 2]) await client.read((rows) => [...rows.values()].length + kept.push(rows));
   await client.remove();
   expect([kept[0]?.get("b")?.id, Array.from(kept[1]?.values() ?? [], ({ id }) => id)]).toEqual(["b", ["b", "c"]]);
-});
-
-test("a query that writes and then clones a large state gets no frozen records", () => {
-  const initial = Array.from({ length: 12_000 }, (_, id) => ({ id }));
-  const { machine } = new LocalLeader(defineMachine({ version: 1, initial, commands: { idle() {} } })).settle();
-  const query = (rows: typeof initial) => [Reflect.set(rows.at(-1) as object, "id", 0), structuredClone(rows).at(-1)];
-  expect(machine.read(query)).toEqual([true, { id: 0 }]);
 });
 
 test("a watch reports a change of order", async () => {

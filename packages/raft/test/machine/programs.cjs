@@ -198,6 +198,7 @@ function libraryOperations({ target, other, key }) {
   return {
     cloneDeep: () => store(_.cloneDeep(target)),
     structuredClone: () => store(structuredClone(target)),
+    clone: () => [_.cloneDeep(target), structuredClone(target)],
     serialize: () => deserialize(serialize(target)),
     isEqual: () => [_.isEqual(target, other), _.isEqual(target, _.cloneDeep(target))],
     isDeepStrictEqual: () => [isDeepStrictEqual(target, other), isDeepStrictEqual(_.cloneDeep(target), target)],
@@ -208,7 +209,7 @@ function libraryOperations({ target, other, key }) {
   };
 }
 
-/** A command that does one of these must fail. A query may do them. */
+/** A command that does one of these must fail. */
 function unstorableOperations({ target, key }) {
   if (isCollection(target)) return { property: () => (target.extra = 1) };
   if (Array.isArray(target)) return { property: () => (target.extra = 1), hole: () => (target[target.length + 1] = 1) };
@@ -218,8 +219,17 @@ function unstorableOperations({ target, key }) {
   };
 }
 
-/** Returns what it has seen. With `isUnstorable`, its last operation makes the state one that cannot be replicated. */
-exports.run = function run(state, seed, isUnstorable) {
+/** The operations that change nothing. */
+const READS = new Set(
+  `search test derive reduce resume sortBy scan builtIn toObject list union spread descriptors serialize isEqual isDeepStrictEqual classes
+  measure json inspect clone`.split(/\s+/),
+);
+
+/**
+ * Returns what it has seen. In the mode "unstorable", its last operation makes the state one that cannot be replicated. In the mode
+ * "reads", it changes nothing.
+ */
+exports.run = function run(state, seed, mode) {
   let random = seed;
   const below = (limit) => {
     random = (Math.imul(random, 1664525) + 1013904223) >>> 0;
@@ -231,6 +241,7 @@ exports.run = function run(state, seed, isUnstorable) {
     let member = Array.isArray(from) ? from[below(from.length)] : undefined;
     if (from instanceof Map) member = from.get(pick([...from.keys()]));
     else if (!Array.isArray(from)) member = from[pick(Object.keys(from))];
+    if (mode === "reads" && isLeaf(member)) return from;
     if (member instanceof Date && below(3) === 0) member.setTime(seed);
     if (member instanceof Uint8Array && below(3) === 0) member[0] = seed;
     return isLeaf(member) ? from : somewhere(member);
@@ -249,18 +260,24 @@ exports.run = function run(state, seed, isUnstorable) {
       pick,
       index: Array.isArray(target) ? Math.min(index, target.length) : index,
     };
-    const [name, operation] = pick(Object.entries(operationsOf(scene)));
+    const [name, operation] = pick(Object.entries(operationsOf(scene)).filter(([each]) => mode !== "reads" || READS.has(each)));
     return `${name}: ${digest(operation())}`;
   };
   const ordinary = (scene) => {
     const { target } = scene;
-    if (below(4) === 0) return copyOperations(scene);
+    if (below(4) === 0 && mode !== "reads") return copyOperations(scene);
     if (below(6) === 0) return libraryOperations(scene);
     if (isCollection(target)) return target instanceof Map ? mapOperations(scene) : setOperations(scene);
     return Array.isArray(target) ? arrayOperations(scene) : objectOperations(scene);
   };
   const seen = Array.from({ length: 1 + below(6) }, () => step(ordinary));
-  return isUnstorable ? [...seen, step(unstorableOperations)] : seen;
+  return mode === "unstorable" ? [...seen, step(unstorableOperations)] : seen;
 };
 
 exports.text = text;
+
+/** Whether a container is in two places. */
+exports.isShared = function isShared(value, seen = new Set()) {
+  if (isLeaf(value)) return false;
+  return seen.has(value) || (seen.add(value) && entriesOf(value).some(([, member]) => isShared(member, seen)));
+};

@@ -179,7 +179,9 @@ describe("many calls that exceed the time limit", () => {
     );
     const settled: string[] = [];
     for (const name of ["slow", "slow", "slow", "quick"]) {
-      const query = (state: State) => name === "slow" && endless.call({ version: 1 }, state, pass);
+      const query = (state: State) => {
+        while (name === "slow" && state.count === 0) pass(1);
+      };
       const run = (stopwatch: Stopwatch) => void Reflect.apply(leader.machine.read, leader.machine, [query, stopwatch]);
       const limit = { ms: 500 };
       const settle = (error: { code: string } | null) => settled.push(`${name}: ${error?.code ?? "ok"}`);

@@ -49,8 +49,8 @@ describe("the client", () => {
     const machine = start();
     await machine.client.ring("a");
     expect(machine.warnings).toEqual([]);
-    await machine.admin.repair(({ rung }) => rung.push(rung[0] as [string, number]));
-    expect(machine.warnings).toEqual([expect.stringContaining("also in another place")]);
+    await expect(machine.admin.repair(({ rung }) => rung.push(rung[0] as [string, number]))).rejects.toThrow("the repair failed");
+    expect(machine.warnings).toEqual([expect.stringContaining("are the same object")]);
   });
 
   test("invalid arguments are refused", () => {

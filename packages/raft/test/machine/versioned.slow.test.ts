@@ -204,10 +204,10 @@ describe("queries", () => {
     ["fills bytes", (state) => state.data.fill(7)[0]],
     ["sets a date", (state) => state.at.setTime(9)],
     ["deletes from a large object", (state) => Reflect.deleteProperty(state.big, "key1")],
-  ])("a query that %s gets its result, and leaves the state unchanged", async (_, query) => {
+  ])("a query that %s fails, and leaves the state unchanged", async (_, query) => {
     const leader = new LocalLeader(machine);
     await leader.client.touch();
-    expect(leader.machine.read(query)).toEqual(query(structuredClone(initial)));
+    expect(() => leader.machine.read(query)).toThrow("is read-only, because a query cannot change the state");
     expect(leader.machine.read((state) => state)).toStrictEqual(initial);
   });
 

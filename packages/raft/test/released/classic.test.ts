@@ -31,26 +31,28 @@ const booking = (seat: number, note: string | null = null) => ({
 type Booking = ReturnType<typeof booking>;
 
 const sold: Record<string, number> = {};
-const seats = defineMachine({
-  version: 1,
-  initial: { seats: new Map<string, Booking>(), tags: new Set<string>(), total: 0n, sold },
-  commands: {
-    book(state, id: string, details: Booking) {
-      if (state.seats.has(id)) throw new Rejection("taken");
-      state.seats.set(id, details);
-      state.tags.add(details.tag);
-      state.total += details.price;
-      state.sold[details.tag] = (state.sold[details.tag] ?? 0) + 1;
-      return state.seats.size;
+const seatsWith = (fee: bigint) =>
+  defineMachine({
+    version: 1,
+    initial: { seats: new Map<string, Booking>(), tags: new Set<string>(), total: 0n, sold },
+    commands: {
+      book(state, id: string, details: Booking) {
+        if (state.seats.has(id)) throw new Rejection("taken");
+        state.seats.set(id, details);
+        state.tags.add(details.tag);
+        state.total += details.price + fee;
+        state.sold[details.tag] = (state.sold[details.tag] ?? 0) + 1;
+        return state.seats.size;
+      },
+      cancel(state, id: string) {
+        state.seats.delete(id);
+      },
+      annotate(state, id: string, length: number) {
+        (state.seats.get(id) as Booking).note = "x".repeat(length);
+      },
     },
-    cancel(state, id: string) {
-      state.seats.delete(id);
-    },
-    annotate(state, id: string, length: number) {
-      (state.seats.get(id) as Booking).note = "x".repeat(length);
-    },
-  },
-});
+  });
+const seats = seatsWith(0n);
 
 /** Expects the exact state after the conversion, and again after a write and a restart. */
 async function expectConverted(directory: string, { hasNotes = false, clusterToken = "" } = {}): Promise<void> {
@@ -90,4 +92,15 @@ test("the backup is restored with the exact state", async () => {
   unpackDirectory({ backup: STORED.backup }, root);
   await restoreDirectory(join(root, "backup"), join(root, "data"), { name: "a", address: "127.0.0.1:1", token: "restored" });
   await expectConverted(join(root, "data"), { clusterToken: "restored" });
+});
+
+test("an edited command is refused, and the directory still opens with the original one", async () => {
+  const directory = processes.folder();
+  unpackDirectory(STORED.directory, directory);
+  const cluster = (await freePorts(1)).map((port) => ({ name: "a", address: `127.0.0.1:${port}` }));
+  await expect(openRaftNode({ id: "a", cluster, directory, stateMachine: seatsWith(1n) })).rejects.toMatchObject({
+    code: "dataDirectory",
+    message: expect.stringContaining("restore the original code"),
+  });
+  await expectConverted(directory);
 });

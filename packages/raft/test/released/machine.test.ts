@@ -20,24 +20,30 @@ const booking = (seat: number) => ({
 });
 type Booking = ReturnType<typeof booking>;
 
-const seats = defineMachine({
-  version: 1,
-  initial: { seats: new Map<string, Booking>(), tags: new Set<string>(), total: 0n },
-  commands: {
-    book(state, id: string, details: Booking) {
-      state.seats.set(id, details);
-      state.tags.add(details.tag);
-      state.total += details.price;
-      return state.seats.size;
+const seatsWith = (fee: bigint) =>
+  defineMachine({
+    version: 1,
+    initial: { seats: new Map<string, Booking>(), tags: new Set<string>(), total: 0n },
+    commands: {
+      book(state, id: string, details: Booking) {
+        state.seats.set(id, details);
+        state.tags.add(details.tag);
+        state.total += details.price + fee;
+        return state.seats.size;
+      },
     },
-  },
-});
+  });
+const seats = seatsWith(0n);
 
 test("a released version's maps, sets, dates, bytes and bigints are restored", async () => {
   const directory = processes.folder();
   unpackDirectory(FILES, directory);
   const [port] = await freePorts(1);
   const cluster = [{ name: "a", address: `127.0.0.1:${port}` }];
+  // The log reaches back before the snapshot, which shows that the command has been edited. The refusal changes nothing.
+  await expect(openRaftNode({ id: "a", cluster, directory, stateMachine: seatsWith(1n) })).rejects.toThrow(
+    "commands or initial have changed",
+  );
   await using node = await openRaftNode({ id: "a", cluster, directory, stateMachine: seats });
   expect(await seats.client(node).read((state) => state)).toEqual({
     seats: new Map(Array.from({ length: 25 }, (_, index) => [`s${index + 1}`, booking(index + 1)])),

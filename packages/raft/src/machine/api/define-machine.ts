@@ -1,18 +1,22 @@
 /** Builds a typed state machine from an initial state and a set of functions. */
+import { RaftError } from "../../runtime/api/errors.js";
 import { conflictingOptions, invalid, shown } from "../../runtime/api/given-options.js";
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
-import { NAMED_CALLS } from "../../runtime/api/named-calls.js";
+import { MAX_QUERY_BYTES, NAMED_CALLS } from "../../runtime/api/named-calls.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
 import { readOption, withMethods } from "../../runtime/api/option-rules.js";
+import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
 import { rejecting } from "../../runtime/facade/promised.js";
 import { routedQueryOf } from "../../runtime/facade/route.js";
+import { checkState, finished } from "../drafts/stored-tree.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
 import { decodeResult, encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
 import { localized } from "../values/realms.js";
 import { roundTrip } from "../values/round-trip.js";
+import { SizeMeter, TooLarge } from "../values/size-meter.js";
 import { InvalidValue, kindOf } from "../values/values.js";
 import { type Handler, VersionedDefinition } from "../versioned/definition.js";
 import { VersionedMachine } from "../versioned/machine.js";
@@ -28,6 +32,8 @@ import { ofState, readMachine, watch } from "./watch.js";
 const NEEDED = "{ version: 1, initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
 /** `read` is a method of the client, and `then` would make `await` treat the client as a promise. */
 const RESERVED = ["read", "then"];
+/** The highest `maxEntryBytes`. A node checks its own limit on the encoded command. */
+const MAX_COMMAND_BYTES = NUMERIC_OPTIONS.maxEntryBytes[2];
 const NODE = withMethods("a node, such as the result of `await openRaftNode(…)` or of `host.group(name)`", "read");
 
 /**
@@ -66,7 +72,8 @@ export function defineMachine<
   const queries = checkQueries(options.queries, commands);
   const table = new QueryTable({ commands, queries }, codec, timeLimit);
 
-  const encode = (name: string, args: unknown[]): Uint8Array => asArgument(name, () => encodeCommand(codec, name, args));
+  const encode = (name: string, args: unknown[]): Uint8Array =>
+    encodeCall(codec, name, args, queries.has(name) ? MAX_QUERY_BYTES : MAX_COMMAND_BYTES);
   const prepare = (name: string, ...args: unknown[]): PreparedCommand<unknown> => {
     if (!commands.has(name))
       throw invalid(`there is no command ${shown(name)}: the commands are ${[...commands.keys()].join(", ")}`);
@@ -123,9 +130,20 @@ function checkNode(node: unknown, method: string, remedy: string): void {
   readOption("the node", NODE, node);
 }
 
+function encodeCall(codec: MachineCodec, name: string, args: unknown[], maxBytes: number): Uint8Array {
+  try {
+    return encodeCommand(codec, name, args, new SizeMeter(codec, maxBytes));
+  } catch (error) {
+    if (!(error instanceof TooLarge)) throw error instanceof InvalidValue ? invalid(`${name}: ${error.message}`) : error;
+    const message = `the arguments of ${name} are too large: the limit is ${maxBytes} bytes, so split the call`;
+    throw new RaftError("tooLarge", message, { outcome: "not-executed", retry: "never" });
+  }
+}
+
 function encodeInitial(codec: MachineCodec, option: string, state: unknown): Uint8Array {
   if (kindOf(localized(state)) === null)
     throw invalid(`${option} is ${shown(state)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`);
+  asArgument("defineMachine", () => finished(checkState(state as object, option)));
   return new Uint8Array(asArgument("defineMachine", () => roundTrip(codec, state, option).bytes));
 }
 

@@ -7,6 +7,7 @@ import type { MachineCodec } from "../values/codec.js";
 import { describeThrown, Rejection } from "../values/errors.js";
 import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
+import { SizeMeter, TooLarge } from "../values/size-meter.js";
 import type { Handler } from "../versioned/definition.js";
 import type { VersionedMachine } from "../versioned/machine.js";
 import { barrierOf } from "./watch.js";
@@ -43,11 +44,9 @@ export class QueryTable implements NamedCalls {
     const { name = "", args = message } = splitCommand(message) ?? {};
     try {
       const result = this.#run(machine as VersionedMachine<object>, name, args, stopwatch);
-      if (result.length <= MAX_QUERY_BYTES) return result;
-      return encodeFailure(
-        `the result of the query ${name} has ${result.length} bytes, but the limit is ${MAX_QUERY_BYTES}: return one page at a time`,
-      );
+      return result.length <= MAX_QUERY_BYTES ? result : tooLarge(name);
     } catch (error) {
+      if (error instanceof TooLarge) return tooLarge(name);
       return encodeFailure(`the query ${name} failed: ${describeThrown(error)}`);
     }
   }
@@ -58,15 +57,19 @@ export class QueryTable implements NamedCalls {
     const args = decode(this.#codec, encodedArgs) as unknown[];
     // The details of a rejection can be part of the state, and must be copied out of it like a result.
     let isRejected = false;
-    const outcome = machine.read((state) => {
-      try {
-        return query(state, ...args);
-      } catch (error) {
-        if (!(error instanceof Rejection)) throw error;
-        isRejected = true;
-        return [error.message, error.details];
-      }
-    }, stopwatch);
+    const outcome = machine.read(
+      (state) => {
+        try {
+          return query(state, ...args);
+        } catch (error) {
+          if (!(error instanceof Rejection)) throw error;
+          isRejected = true;
+          return [error.message, error.details];
+        }
+      },
+      stopwatch,
+      new SizeMeter(this.#codec, MAX_QUERY_BYTES),
+    );
     if (!isRejected) return encodeResult(this.#codec, outcome);
     return encodeRejection(this.#codec, new Rejection(...(outcome as [string, unknown])));
   }
@@ -75,4 +78,10 @@ export class QueryTable implements NamedCalls {
   digestOf(result: Uint8Array): string {
     return createHash("sha256").update(result).digest("base64");
   }
+}
+
+function tooLarge(name: string): Uint8Array {
+  return encodeFailure(
+    `the result of the query ${name} is too large: the limit is ${MAX_QUERY_BYTES} bytes, so return one page at a time`,
+  );
 }

@@ -2,7 +2,7 @@
  * Replays the log of a classic machine, which had no `version`: its log holds the commands themselves, and every member ran them.
  * No release creates such a log any more. A replay must have the outcome that the command had then, so this folder must not change.
  */
-import { DraftScope } from "../drafts/scope.js";
+import type { Change } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { describeThrown, RETURNED_PROMISE, Rejection } from "../values/errors.js";
 import { encodeFailure, encodeRejection, encodeResult } from "../values/messages.js";
@@ -10,6 +10,8 @@ import { refusingForeignData } from "../values/realms.js";
 import { isStackOverflow } from "../values/round-trip.js";
 import type { StateTree } from "../values/state-tree.js";
 import { InvalidValue, isPromise } from "../values/values.js";
+import { ClassicDraft } from "./draft.js";
+import { viewOf } from "./views.js";
 
 /**
  * Runs a command atomically, and returns its result. A failure that every member sees becomes that result. A failure that may be
@@ -25,16 +27,17 @@ export function replay(tree: StateTree, codec: MachineCodec, name: string, comma
 }
 
 function run(tree: StateTree, codec: MachineCodec, command: (state: object) => unknown): Uint8Array {
-  const drafts = new DraftScope(tree.draftBase, { codec, purpose: "replayed" });
+  const root = new ClassicDraft(tree.draftBase, codec, viewOf);
   let result: unknown;
   try {
-    result = command(drafts.state);
+    result = command(root.view);
   } catch (error) {
     if (!(error instanceof Rejection)) throw error;
     return encodeRejection(codec, error);
   }
   if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
-  const changes = drafts.changes();
+  const changes: Change[] = [];
+  root.collect(changes, []);
   const bytes = encodeResult(codec, result);
   for (const change of changes) tree.apply(change);
   return bytes;

@@ -59,13 +59,13 @@ export class ArrayDraft extends Draft {
   /** Marks the original elements that the final array contains. */
   #kept: Uint8Array | null = null;
 
-  override get length(): number {
+  get length(): number {
     this.scope.count(this);
     return this.#slots?.length ?? this.#length;
   }
 
   /** The elements beyond the new length must have been deleted. */
-  override set length(length: number) {
+  set length(length: number) {
     this.#change();
     if (this.#slots === null) this.#length = length;
     else this.#slots.length = length;
@@ -177,7 +177,7 @@ export class ArrayDraft extends Draft {
   }
 
   #change(): void {
-    this.scope.wrote();
+    this.scope.checkWrite(this);
     this.markChanged();
   }
 

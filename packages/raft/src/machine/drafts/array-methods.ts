@@ -127,6 +127,15 @@ const ON_A_COPY = ["concat", "flat", "join", "toReversed", "toSorted", "toSplice
   (draft, ...args) => Reflect.apply(Reflect.get(Array.prototype, name) as Callback, slice(draft), args),
 ]);
 
+/** These write nothing to a short array, so a query that uses them would pass its first tests. */
+const IN_PLACE = ["sort", "reverse"].map((name): [string, Method] => [
+  name,
+  (draft, ...args) => {
+    draft.scope.checkWrite(draft);
+    return Reflect.apply(Reflect.get(Array.prototype, name) as Callback, draft.view, args);
+  },
+]);
+
 export const ARRAY_METHODS: ReadonlyMap<PropertyKey, Method> = new Map<PropertyKey, Method>([
   ["find", find],
   ["findIndex", (draft, ...args) => scan(draft, args, "visit", Boolean)],
@@ -141,6 +150,7 @@ export const ARRAY_METHODS: ReadonlyMap<PropertyKey, Method> = new Map<PropertyK
   ["includes", includes],
   ["indexOf", indexOf],
   ...ON_A_COPY,
+  ...IN_PLACE,
   ["values", values],
   [Symbol.iterator, values],
   ["push", push],

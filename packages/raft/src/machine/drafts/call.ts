@@ -1,19 +1,16 @@
 /**
  * Calls a user's function so that the state behaves like plain data, or the call fails.
  *
- * Proxies make the cost independent of the size of the state, but they cannot do everything. The outcome of a call is discarded,
- * and the function is called again, in two cases:
- *
- * - A proxy could not imitate its container: `structuredClone` refuses it, and `util.isDeepStrictEqual` finds no contents in the
- *   proxy of a Map. The next call gets a real copy of that container.
- * - A long query threw a TypeError, probably by writing to a frozen record. The next call gets only drafts.
+ * Proxies make the cost independent of the size of the state, but they cannot do everything. `structuredClone` refuses them, and
+ * `util.isDeepStrictEqual` finds no contents in the proxy of a Map. The outcome of such a call is discarded, and the function is
+ * called again with a real copy of that container.
  */
 import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import { Rejection } from "../values/errors.js";
 import { InvalidValue, isPromise } from "../values/values.js";
 import { MODIFIED_BUILT_IN } from "./built-ins.js";
 import type { Draft } from "./draft.js";
-import { type Adjustments, type DraftOptions, DraftScope, noAdjustments } from "./scope.js";
+import { type DraftOptions, DraftScope } from "./scope.js";
 
 /** After this many calls, each further one copies a level higher, so a loop over many containers ends with a copy of their parent. */
 const EXACT_COPIES = 3;
@@ -29,45 +26,37 @@ export type Outcome<Result> = { readonly drafts: DraftScope } & (
 
 /** If the stopwatch has an overrun afterwards, the outcome is void. */
 export function callWithDrafts<Result>(root: object, options: DraftOptions, call: (state: object) => Result): Outcome<Result> {
-  const adjustments = noAdjustments();
+  let copied: Set<object> | null = null;
   for (;;) {
-    const drafts = new DraftScope(root, options, adjustments);
-    let outcome = attempt(drafts, call, options.stopwatch);
+    const drafts: DraftScope = new DraftScope(root, options, copied);
+    const outcome = attempt(drafts, call, options.stopwatch);
     const isPolluted = drafts.restoreBuiltIns();
     // An async function goes on after it has returned, and fails anyway.
-    const isAsync = outcome.ok && isPromise(outcome.result);
-    if (isAsync || options.stopwatch?.overrun != null) return outcome;
-    if (isPolluted) outcome = { drafts, ok: false, error: new InvalidValue(MODIFIED_BUILT_IN) };
-    if (!needsAnotherCall(outcome, isPolluted, adjustments)) return outcome;
+    if ((outcome.ok && isPromise(outcome.result)) || options.stopwatch?.overrun != null) return outcome;
+    if (isPolluted) return { drafts, ok: false, error: new InvalidValue(MODIFIED_BUILT_IN) };
+    const container = toCopy(outcome, copied);
+    if (container === null) {
+      drafts.checkCopies();
+      return drafts.failure === null ? outcome : { drafts, ok: false, error: drafts.failure };
+    }
+    copied = new Set(copied).add(container);
     drafts.close(AFTER_ITS_CALL);
   }
 }
 
-function needsAnotherCall(outcome: Outcome<unknown>, isPolluted: boolean, adjustments: Adjustments): boolean {
-  if (addCopy(outcome, adjustments)) return true;
-  const error = !outcome.ok && outcome.error instanceof TypeError ? outcome.error : null;
-  if ((isPolluted || error !== null) && outcome.drafts.hasSharedFrozen) {
-    adjustments.mayShareFrozen = false;
-    return true;
-  }
-  return false;
-}
-
-/** Arranges for a real copy of the container whose proxy has failed the call. Returns false if there is none. */
-function addCopy(outcome: Outcome<unknown>, adjustments: Adjustments): boolean {
+/** The container whose proxy has failed the call, if any. */
+function toCopy(outcome: Outcome<unknown>, copied: ReadonlySet<object> | null): object | null {
   const { drafts } = outcome;
   let culprit: Draft | null = drafts.unimitable;
   // The engine's error does not say which proxy caused it.
-  if (!outcome.ok && hasMessage(outcome.error, REFUSED_PROXY) && adjustments.copied?.has(drafts.root) !== true)
+  if (!outcome.ok && hasMessage(outcome.error, REFUSED_PROXY) && copied?.has(drafts.root) !== true)
     culprit ??= drafts.draftOf(drafts.latest) ?? drafts.draftOf(drafts.state) ?? null;
-  if (culprit === null) return false;
-  adjustments.copied ??= new Set();
-  for (let level = EXACT_COPIES; level <= adjustments.copied.size; level += 1) culprit = culprit.parent ?? culprit;
-  adjustments.copied.add(culprit.base);
-  return true;
+  if (culprit === null) return null;
+  for (let level = EXACT_COPIES; level <= (copied?.size ?? 0); level += 1) culprit = culprit.parent ?? culprit;
+  return culprit.base;
 }
 
-function hasMessage(error: unknown, pattern: RegExp): boolean {
+export function hasMessage(error: unknown, pattern: RegExp): boolean {
   try {
     return !(error instanceof Rejection) && pattern.test((error as Error).message);
   } catch {

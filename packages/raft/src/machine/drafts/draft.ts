@@ -12,31 +12,27 @@ import { localized } from "../values/realms.js";
 import { checkedMembers, isPrimitiveMember, type Member } from "../values/round-trip.js";
 import {
   checkShape,
-  hasGaps,
   hasMember,
   haveOneType,
-  InvalidValue,
   isObject,
   type Kind,
   keysIn,
   kindOf,
+  type Meter,
   memberOf,
   pathTo,
   withLength,
 } from "../values/values.js";
 import { Overlay, type Overlays } from "./overlay.js";
 import { displacedKeys, isEmpty, isUnrelated, type Patch, SMALL_BYTES, savesSpace, takesAtLeast } from "./patch.js";
+import { addMembers, copyStored } from "./plain-copy.js";
 
 /** A change, and the container that it belongs to. */
 export interface DraftChange extends Change {
   readonly container: object;
 }
 
-/**
- * Every member runs a `replayed` command, and runs it again after a restart, possibly with another release. It must therefore
- * always see the same drafts, even where they differ from plain data.
- */
-export type Purpose = "replayed" | "command" | "query";
+export type Purpose = "command" | "query";
 
 /** What the drafts of one call of a user's function share. */
 export interface Scope {
@@ -48,6 +44,8 @@ export interface Scope {
   readonly mayMove: boolean;
   /** The members that the function has stored in a container, unless all are primitives, or its copy. Filled by `collect`. */
   readonly placed: { readonly draft: Draft; readonly members: readonly Member[]; readonly copy?: object }[] | null;
+  /** Limits the size of what `collect` copies. */
+  readonly meter: Meter | undefined;
   /** Whether a running query gets immutable values without proxies. */
   readonly sharesFrozen: boolean;
   /** Creates what the function sees instead of an object in the state. It is the object itself if that is immutable. */
@@ -59,8 +57,8 @@ export interface Scope {
   count(draft: { readonly path: string }, accesses?: number): void;
   /** Called for each step of a scan that counts as one access. Throws once the call has exceeded its time limit. */
   checkScan(): void;
-  /** Called when the function changes a draft. */
-  wrote(): void;
+  /** Called before the function changes a draft. Throws in a query. */
+  checkWrite(draft: Draft): void;
   /** Whether everything that the function could see of a draft is still as it is in the state. */
   isAsStored(draft: Draft): boolean;
 }
@@ -104,17 +102,6 @@ export class Draft {
     return this.changed !== null;
   }
 
-  /** The length of an array. */
-  get length(): number {
-    this.scope.count(this);
-    return this.overlay?.length ?? (this.base as unknown[]).length;
-  }
-
-  set length(length: number) {
-    this.scope.count(this);
-    this.#writable().length = length;
-  }
-
   /** The size of a map or set. */
   get size(): number {
     this.scope.count(this);
@@ -142,13 +129,13 @@ export class Draft {
   set(key: unknown, value: unknown): void {
     this.scope.count(this);
     if (isObject(value) && this.childAt(key) === value && this.overlay?.isUnchanged(key) !== false) return;
-    this.scope.wrote();
+    this.scope.checkWrite(this);
     this.#writable().set(key, value);
   }
 
   delete(key: unknown): boolean {
     this.scope.count(this);
-    this.scope.wrote();
+    this.scope.checkWrite(this);
     return this.#writable().delete(key);
   }
 
@@ -174,7 +161,17 @@ export class Draft {
     return this.overlay === null ? memberOf(this.base, key) : this.overlay.get(key);
   }
 
-  /** A query's changes are never collected, so its copies of leaves can be kept like the views of containers. */
+  copyIfUnchanged(meter?: Meter): unknown {
+    const { scope } = this;
+    if (!scope.isAsStored(this)) return undefined;
+    scope.count(this);
+    return copyStored(scope.codec, this.base, (container) => {
+      scope.checkScan();
+      if (meter !== undefined) addMembers(meter, container);
+    });
+  }
+
+  /** A query changes nothing, so its copies of leaves can be kept like the views of containers. */
   protected hasView(value: object): boolean {
     return this.scope.purpose === "query" || kindOf(value) !== null;
   }
@@ -263,17 +260,17 @@ export class Draft {
   }
 
   protected isInPlace(child: Draft): boolean {
-    return this.overlay?.isUnchanged(this.#keyOf(child)) !== false;
+    return this.overlay?.isUnchanged(child.key) !== false;
   }
 
-  /** The keys of an array are strings in overlays and paths. */
+  /** The keys of an array are strings in paths. */
   #keyOf({ key }: Draft): unknown {
     return this.kind === "array" ? String(key) : key;
   }
 
   /** Adds the changes that turn a child into the value that the function has put in its place. Returns false if it is not a copy. */
   protected reuseChild(key: unknown, value: unknown, changes: DraftChange[], path: readonly unknown[]): boolean {
-    if (this.scope.purpose !== "command" || this.childAt(key) === undefined) return false;
+    if (this.childAt(key) === undefined) return false;
     // The leader learns from the change to an array that it has become long, and must allow moves.
     const isRequired = Array.isArray(value) && this.scope.mayMove;
     if (!isRequired && !takesAtLeast(this, value, SMALL_BYTES)) return false;
@@ -345,12 +342,10 @@ export class Draft {
   /** Adds the changes to this container and those inside it, without changing the state. Throws InvalidValue. */
   collect(changes: DraftChange[], path: readonly unknown[]): void {
     const { overlay } = this;
-    for (const child of this.scope.purpose === "replayed" ? this.#visited() : this.changedChildren())
-      if (this.isInPlace(child)) child.collect(changes, extended(path, this.#keyOf(child)));
+    for (const child of this.changedChildren()) if (this.isInPlace(child)) child.collect(changes, extended(path, child.key));
     if (overlay === null) return;
-    const { replaced, added, deleted, length } = overlay;
+    const { replaced, added, deleted } = overlay;
     if ((replaced ?? added ?? deleted) === undefined) return;
-    if (this.kind === "array") this.#checkNoGaps(overlay);
     const changed: Member[] = [];
     replaced?.forEach((value, key) => {
       if (!isObject(value) || !(isSameLeaf(value, overlay.original(key)) || this.reuseChild(key, value, changes, path)))
@@ -364,7 +359,7 @@ export class Draft {
       path,
       deleted: deleted === undefined ? NONE : [...deleted],
       members,
-      length,
+      length: 0,
       moves: NONE,
     });
   }
@@ -374,23 +369,10 @@ export class Draft {
     return this.changed === null || this.changed.length === 0 ? NONE : this.changed.slice();
   }
 
-  /** Checking a value can read, and thereby change, a draft that is collected later. Replayed commands keep that order. */
-  #visited(): Draft[] {
-    this.childAt(undefined);
-    return [...(this.#children?.values() ?? [])].flatMap((view) => this.scope.draftOf(view) ?? []);
-  }
-
   protected checked(members: readonly Member[], path: readonly unknown[]): readonly Member[] {
     if (this.scope.codec === defaultCodec && members.every(isPrimitiveMember)) return members;
     this.scope.placed?.push({ draft: this, members });
-    return checkedMembers(this.scope.codec, this.kind, members, () => this.path, path.length, this.scope.purpose === "replayed");
-  }
-
-  #checkNoGaps({ deleted, originalLength }: Overlay): void {
-    const isGap = (key: unknown): boolean => Number(key) < this.length && !this.has(key);
-    let hasGap = [...(deleted ?? [])].some(isGap);
-    for (let index = originalLength; index < this.length && !hasGap; index += 1) hasGap = isGap(String(index));
-    if (hasGap) throw new InvalidValue(hasGaps(this.path));
+    return checkedMembers(this.scope.codec, this.kind, members, () => this.path, path.length, this.scope.meter);
   }
 }
 

@@ -58,7 +58,7 @@ function sharedObject(codec: MachineCodec, object: Record<string, unknown>): unk
     if (copy === object) copy = shallowCopy(object);
     copy[key] = result;
   }
-  return copy;
+  return copy === object ? object : Object.freeze(copy);
 }
 
 function sharedArray(codec: MachineCodec, array: unknown[]): unknown {
@@ -70,5 +70,5 @@ function sharedArray(codec: MachineCodec, array: unknown[]): unknown {
     if (copy === array) copy = [...array];
     copy[index] = result;
   }
-  return copy;
+  return copy === array ? array : Object.freeze(copy);
 }

@@ -1,7 +1,7 @@
 /**
  * Read-only stand-ins for the methods that a container of the state inherits. Callers often choose keys, and
  * `state[group][key] = value` must not modify a built-in such as `Object`: that change would be missing from snapshots, and could
- * break every member. A classic command gets only stand-ins. Other functions get them where libraries cannot tell.
+ * break every member. Functions get them where libraries cannot tell.
  */
 import { InvalidValue } from "../values/values.js";
 

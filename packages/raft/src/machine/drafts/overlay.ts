@@ -8,9 +8,6 @@ import { hasMember, isObject, keysIn, memberOf, withLength } from "../values/val
 export type Overlays = Map<object, Overlay | ArrayOverlay>;
 
 export class Overlay {
-  /** The length of a classic command's array. Its keys are strings, like those of an object. */
-  length: number;
-  readonly originalLength: number;
   // These are created on first use, because most containers are only read.
   /** New values for original keys that keep their position. */
   replaced: Map<unknown, unknown> | undefined;
@@ -24,8 +21,6 @@ export class Overlay {
   constructor(base: object, below?: Overlay) {
     this.#base = base;
     this.#below = below;
-    this.length = Array.isArray(base) ? base.length : 0;
-    this.originalLength = this.length;
   }
 
   /** The size of a map or set. */

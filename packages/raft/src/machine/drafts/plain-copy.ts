@@ -1,11 +1,16 @@
 /** Turns a value that contains drafts into plain data. */
 
 import { headOf } from "../values/arrays.js";
+import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes, copyLeaf } from "../values/leaves.js";
 import { unguarded } from "../values/read-only.js";
-import { copyTree, isObject, isOwnInLoop, kindOf, shallowCopy } from "../values/values.js";
-import type { Scope } from "./draft.js";
-import { draftOfView } from "./views.js";
+import { copyTree, isObject, isOwnInLoop, kindOf, type Meter, shallowCopy } from "../values/values.js";
+import { draftBehind } from "./targets.js";
+
+interface Copyable {
+  /** Returns undefined if the function could see anything else than the stored container. */
+  copyIfUnchanged(meter?: Meter): unknown;
+}
 
 /**
  * Returns a deep copy of a part of a machine's state, made of ordinary objects, arrays, maps and sets. Unlike the state, the copy
@@ -21,28 +26,36 @@ export function plainCopy<Value>(value: Value): Value {
 }
 
 /** `ownLeaf` gets the leaves that the user's function has created or already holds. */
-export function copyOut<Value>(value: Value, path: string, ownLeaf: (leaf: object) => unknown): Value {
-  return copyTree(value, path, 0, (object) => {
-    if (kindOf(object) === null) return ownLeaf(object);
-    const draft = draftOfView(object);
-    if (draft?.scope.isAsStored(draft) !== true) return undefined;
-    // Copying the container itself is many times faster than reading it through proxies.
-    draft.scope.count(draft);
-    return copyStored(draft.scope, draft.base);
-  }) as Value;
+export function copyOut<Value>(value: Value, path: string, ownLeaf: (leaf: object) => unknown, meter?: Meter): Value {
+  // Copying the container itself is many times faster than reading it through proxies.
+  const copyOther = (object: object): unknown =>
+    kindOf(object) === null ? ownLeaf(object) : (draftBehind(object) as Copyable | undefined)?.copyIfUnchanged(meter);
+  return copyTree(value, path, 0, copyOther, meter) as Value;
 }
 
-/** The state has been checked, so it has no cycles, getters, holes or symbols. */
-function copyStored(scope: Scope, stored: unknown): unknown {
-  if (!isObject(stored)) return stored;
-  const kind = kindOf(stored);
-  if (kind === null) return copyLeaf(scope.codec, stored);
-  scope.checkScan();
-  if (kind === "set") return new Set(stored as Set<unknown>);
-  if (kind === "array") return (stored as unknown[]).slice(headOf(stored)).map((member) => copyStored(scope, member));
-  if (kind === "map")
-    return new Map(Array.from(stored as Map<unknown, unknown>, ([key, member]) => [key, copyStored(scope, member)]));
-  const copy = shallowCopy(unguarded(stored));
-  for (const key in copy) if (isObject(copy[key]) && isOwnInLoop(copy, key)) copy[key] = copyStored(scope, copy[key]);
-  return copy;
+/** The state has been checked, so it has no cycles, getters, holes or symbols. `onContainer` can throw to stop the work. */
+export function copyStored(codec: MachineCodec, root: object, onContainer?: (container: object) => void): unknown {
+  const copyOf = (stored: unknown): unknown => {
+    if (!isObject(stored)) return stored;
+    const kind = kindOf(stored);
+    if (kind === null) return copyLeaf(codec, stored);
+    onContainer?.(stored);
+    if (kind === "set") return new Set(stored as Set<unknown>);
+    if (kind === "array") return (stored as unknown[]).slice(headOf(stored)).map(copyOf);
+    if (kind === "map") return new Map(Array.from(stored as Map<unknown, unknown>, ([key, member]) => [key, copyOf(member)]));
+    const copy = shallowCopy(unguarded(stored));
+    for (const key in copy) if (isObject(copy[key]) && isOwnInLoop(copy, key)) copy[key] = copyOf(copy[key]);
+    return copy;
+  };
+  return copyOf(root);
+}
+
+/** Counts the keys and values of a stored container. */
+export function addMembers(meter: Meter, container: object): void {
+  if (Array.isArray(container))
+    for (let index = headOf(container); index < container.length; index += 1) meter.add(container[index]);
+  else if (container instanceof Set) for (const key of container) meter.add(key);
+  else
+    for (const entry of container instanceof Map ? container : Object.entries(unguarded(container)))
+      for (const each of entry) meter.add(each);
 }

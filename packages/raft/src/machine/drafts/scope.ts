@@ -2,14 +2,16 @@
 import { types } from "node:util";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { emptyLike } from "../values/capture.js";
+import { NONE } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
-import { copyLeaf } from "../values/leaves.js";
+import { copyDateOrBytes, copyLeaf, isSameLeaf } from "../values/leaves.js";
 import { mapsOfImmutables } from "../values/read-only.js";
 import { put } from "../values/state-tree.js";
-import { kindOf } from "../values/values.js";
+import { entriesOf, keysOf, kindOf, type Meter, pathTo } from "../values/values.js";
 import { saveBuiltIns } from "./built-ins.js";
 import type { Draft, DraftChange, Purpose } from "./draft.js";
 import { frozenOrCopy } from "./frozen.js";
+import { checkInheritedKeys } from "./inherited-keys.js";
 import type { Overlays } from "./overlay.js";
 import { createDraft, draftOfView, proxyOf, type ViewScope } from "./views.js";
 import { writeBack } from "./write-back.js";
@@ -19,21 +21,14 @@ export interface DraftOptions {
   readonly purpose: Purpose;
   readonly overlays?: Overlays;
   readonly mayMove?: boolean;
+  readonly meter?: Meter;
   readonly stopwatch?: Stopwatch | undefined;
-  /** After this many accesses, a query that has changed nothing gets frozen records instead of proxies. */
+  /** After this many accesses, a query gets frozen records instead of proxies. */
   readonly proxiedReads?: number;
 }
 
-/** How a repeated call differs from the first. */
-export interface Adjustments {
-  /** The containers of the state that the function gets as real copies, with everything in them. */
-  copied: Set<object> | null;
-  mayShareFrozen: boolean;
-}
-
-export function noAdjustments(): Adjustments {
-  return { copied: null, mayShareFrozen: true };
-}
+/** Completes the message of an error. */
+export const READ_ONLY = "a query cannot change the state: use a command, change a plainCopy, or call toSorted instead of sort";
 
 export class DraftScope implements ViewScope {
   readonly root: object;
@@ -42,6 +37,9 @@ export class DraftScope implements ViewScope {
   readonly overlays: Overlays | undefined;
   readonly mayMove: boolean;
   readonly placed: ViewScope["placed"];
+  readonly meter: Meter | undefined;
+  /** The error of an operation that the state does not support. */
+  failure: Error | null = null;
   /** The draft whose proxy could not imitate its container, if any. The outcome of the call is then void. */
   unimitable: Draft | null = null;
   /** The proxy that the function received last. */
@@ -49,7 +47,11 @@ export class DraftScope implements ViewScope {
   /** Whether the function has received frozen records. */
   hasSharedFrozen = false;
   readonly #stopwatch: Stopwatch | undefined;
-  readonly #adjustments: Adjustments;
+  /** The containers of the state that the function gets as real copies, with everything in them. */
+  readonly #copied: ReadonlySet<object> | null;
+  #inheritedReads: Map<Draft, Set<string>> | null = null;
+  /** For each copy that a query has received, a function that returns its path if it has changed. */
+  #writeChecks: (() => string | null)[] | null = null;
   #restoreBuiltIns: (() => boolean) | null = null;
   /** Spares a scan the slower test for a proxy. */
   #latestReal: object | null = null;
@@ -61,18 +63,17 @@ export class DraftScope implements ViewScope {
   /** The drafts of real copies, by copy. */
   readonly #copies: Map<unknown, Draft> | null;
 
-  constructor(root: object, options: DraftOptions, adjustments = noAdjustments()) {
+  constructor(root: object, options: DraftOptions, copied: ReadonlySet<object> | null) {
     this.codec = options.codec;
     this.purpose = options.purpose;
     this.overlays = options.overlays?.size === 0 ? undefined : options.overlays;
-    this.mayMove = options.mayMove ?? options.purpose === "query";
+    this.mayMove = options.mayMove ?? false;
+    this.meter = options.meter;
     this.placed = options.purpose === "command" ? [] : null;
     this.#stopwatch = options.stopwatch;
-    this.#proxiedReads = adjustments.mayShareFrozen
-      ? (options.proxiedReads ?? Number.POSITIVE_INFINITY)
-      : Number.POSITIVE_INFINITY;
-    this.#adjustments = adjustments;
-    this.#copies = adjustments.copied === null ? null : new Map();
+    this.#proxiedReads = options.proxiedReads ?? Number.POSITIVE_INFINITY;
+    this.#copied = copied;
+    this.#copies = copied === null ? null : new Map();
     this.root = root;
   }
 
@@ -83,14 +84,12 @@ export class DraftScope implements ViewScope {
   }
 
   view(base: object, parent: Draft | null, key: unknown): object {
-    const real = this.purpose === "query" ? this.#withoutDraft(base, parent) : undefined;
+    const real = this.purpose === "query" ? this.#withoutDraft(base, parent, key) : undefined;
     if (real !== undefined) {
-      // Writes to a copy cannot be seen.
-      if (real !== base && parent?.isChanged === false) parent.markChanged();
       this.#latestReal = real;
       return real;
     }
-    if (this.#copies === null || !(this.#adjustments.copied?.has(base) === true || this.#copies.has(parent?.view)))
+    if (this.#copies === null || !(this.#copied?.has(base) === true || this.#copies.has(parent?.view)))
       return proxyOf(base, this, parent, key);
     this.exposeBuiltIns();
     const copy = emptyLike(base);
@@ -98,7 +97,13 @@ export class DraftScope implements ViewScope {
     // This comes first, so that the members become copies too.
     this.#copies.set(copy, draft);
     for (const each of draft.keys()) put(copy, each, draft.get(each));
-    if (!this.#copies.has(parent?.view)) this.wrote();
+    if (this.purpose === "query") {
+      const before = flatContents(copy);
+      this.#checkLater(() => {
+        const after = flatContents(copy);
+        return after.length === before.length && after.every((each, index) => Object.is(each, before[index])) ? null : draft.path;
+      });
+    }
     return copy;
   }
 
@@ -110,14 +115,37 @@ export class DraftScope implements ViewScope {
     return true;
   }
 
-  #withoutDraft(base: object, parent: Draft | null): object | undefined {
+  #withoutDraft(base: object, parent: Draft | null, key: unknown): object | undefined {
     if (parent?.kind === "map" && this.sharesFrozen && mapsOfImmutables.has(parent.base)) return base;
     if (this.sharesFrozen) return frozenOrCopy(this.codec, base);
-    return kindOf(base) === null ? (copyLeaf(this.codec, base) as object) : undefined;
+    if (parent === null || kindOf(base) !== null) return undefined;
+    const copy = copyDateOrBytes(base);
+    if (copy === base) return copyLeaf(this.codec, base) as object;
+    this.#checkLater(() => (isSameLeaf(copy, base) ? null : pathTo(parent.path, parent.kind, key)));
+    return copy;
+  }
+
+  #checkLater(check: () => string | null): void {
+    this.#writeChecks ??= [];
+    this.#writeChecks.push(check);
+  }
+
+  /** Sets `failure` if a query has changed a copy, which no proxy could refuse. */
+  checkCopies(): void {
+    for (const check of this.#writeChecks ?? NONE) {
+      const path = check();
+      if (path !== null) this.failure ??= new TypeError(`${path} is read-only, because ${READ_ONLY}`);
+    }
+  }
+
+  readInherited(draft: Draft, key: string): void {
+    if (this.purpose === "query") return;
+    this.#inheritedReads ??= new Map();
+    this.#inheritedReads.set(draft, (this.#inheritedReads.get(draft) ?? new Set<string>()).add(key));
   }
 
   exposeBuiltIns(): void {
-    if (this.purpose !== "replayed") this.#restoreBuiltIns ??= saveBuiltIns();
+    this.#restoreBuiltIns ??= saveBuiltIns();
   }
 
   /** Returns whether the function had modified them. */
@@ -136,11 +164,13 @@ export class DraftScope implements ViewScope {
     return this.#copies?.get(value) ?? draftOfView(value);
   }
 
-  wrote(): void {
-    if (this.#proxiedReads < 0) return;
-    this.#proxiedReads = Number.POSITIVE_INFINITY;
-    // A repeated call could otherwise use up its reads on a real copy, before it reaches this write.
-    this.#adjustments.mayShareFrozen = false;
+  checkWrite(draft: Draft): void {
+    if (this.purpose === "query") this.fail(new TypeError(`${draft.path} is read-only, because ${READ_ONLY}`));
+  }
+
+  fail(error: Error): never {
+    this.failure ??= error;
+    throw error;
   }
 
   count(draft: { readonly path: string }, accesses = 1): void {
@@ -172,8 +202,13 @@ export class DraftScope implements ViewScope {
   /** Returns the changes, without changing the state. Throws InvalidValue. */
   changes(): DraftChange[] {
     if (this.#copies !== null) for (const draft of this.#copies.values()) writeBack(draft);
+    if (this.#inheritedReads !== null) checkInheritedKeys(this.#inheritedReads);
     const changes: DraftChange[] = [];
     this.draftOf(this.state)?.collect(changes, []);
     return changes;
   }
+}
+
+function flatContents(container: object): unknown[] {
+  return [keysOf(container).length, (container as unknown[]).length, ...entriesOf(container).flat()];
 }

@@ -1,7 +1,7 @@
 /** Checks what a command or migration has stored in the state: a tree of containers that their lists of members describe fully. */
 
 import { localized } from "../values/realms.js";
-import { checkDepth, checkShape, isObject, type Kind, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
+import { checkDepth, checkShape, InvalidValue, isObject, type Kind, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
 import type { Draft } from "./draft.js";
 import type { DraftScope } from "./scope.js";
 
@@ -22,7 +22,7 @@ interface Frame {
  * Calls `visit` for a container and those inside it, parents first. It descends where `visit` returns true, and yields between slices
  * of the work. A path is valid only during its visit.
  */
-export function* walk(
+function* walk(
   root: unknown,
   rootPath: () => string,
   visit: (container: object, path: () => string) => boolean,
@@ -57,37 +57,81 @@ function nextObject(stack: Frame[]): object | null {
   return null;
 }
 
-/** Collects the containers of a new state. Throws InvalidValue for one that cannot be stored whole. */
-export class StoredTree {
+/**
+ * Collects the containers of a new state. One that is in two places would become two copies, so that a later change through one place
+ * would not reach the other. That makes no difference for a frozen container, provided that those inside it are frozen too.
+ */
+class StoredTree {
   readonly containers = new Set<object>();
-  /** Describes the first container that is in two places, if any. */
-  alias: string | null = null;
+  /** The first container that was added twice, and its second path. */
+  shared: { readonly container: object; readonly path: string } | null = null;
+  /** The frozen containers whose members have been visited twice. */
+  #revisited: Set<object> | null = null;
+  readonly #known: StoredTree["shared"];
 
-  /** Returns whether the container is new. */
-  add(container: object, path: () => string, isElsewhere = this.containers.has(container)): boolean {
-    this.containers.add(container);
-    if (isElsewhere)
-      this.alias ??= `${path()} is an object that is also in another place in the state. Each place gets its own copy, so later changes to one do not reach the other: store an ID instead, or use plainCopy if you want a copy`;
-    return !isElsewhere;
+  /** Paths are too costly to keep, so a second pass, which knows the shared container, finds its first path. */
+  constructor(known: StoredTree["shared"] = null) {
+    this.#known = known;
   }
 
-  /** Checks what a command has stored, and returns the `alias`. Call this after `drafts.changes()`. */
-  static check(drafts: DraftScope): string | null {
-    if (drafts.placed === null || drafts.placed.length === 0) return null;
-    const tree = new StoredTree();
-    const visit = (container: object, path: () => string): boolean => {
-      const draft = drafts.draftOf(container);
-      if (draft === undefined) checkShape(localized(container), path);
-      else if (!draft.isPatched && isInState(draft)) return tree.add(container, path, true);
-      // An array that was replaced may share elements with its replacement.
-      return tree.add(container, path) && (draft?.isChanged !== false || (draft.isPatched && draft.kind === "array"));
-    };
-    for (const { draft, copy } of drafts.placed) if (copy !== undefined) tree.add(copy, () => draft.path);
-    for (const { draft, members } of drafts.placed)
-      for (const member of members)
-        if (isObject(member[1])) for (const _ of walk(member[1], () => pathTo(draft.path, draft.kind, member[0]), visit));
-    return tree.alias;
+  /** Returns whether the container's members must be visited. */
+  add(container: object, path: () => string): boolean {
+    if (container === this.#known?.container) throw sharedError(path(), this.#known.path);
+    if (this.shared !== null) return false;
+    const count = this.containers.size;
+    if (this.containers.add(container).size > count) return true;
+    if (!Object.isFrozen(container)) {
+      this.shared = { container, path: path() };
+      return false;
+    }
+    this.#revisited ??= new Set();
+    const isThird = this.#revisited.has(container);
+    this.#revisited.add(container);
+    return !isThird;
   }
+}
+
+function sharedError(first: string, second: string): InvalidValue {
+  return new InvalidValue(
+    `${first} and ${second} are the same object, but the state must be a tree: store an ID in one place, or use plainCopy if you want a copy`,
+  );
+}
+
+/** Throws InvalidValue unless a whole state can be stored. Returns its containers, and yields between slices of the work. */
+export function* checkState(
+  root: object,
+  name = "state",
+  known: StoredTree["shared"] = null,
+): Generator<null, ReadonlySet<object>> {
+  const tree = new StoredTree(known);
+  const visit = (container: object, path: () => string): boolean => {
+    checkShape(localized(container), path);
+    return tree.add(container, path);
+  };
+  yield* walk(root, () => name, visit);
+  return tree.shared === null ? tree.containers : yield* checkState(root, name, tree.shared);
+}
+
+/** Like `checkState`, for what a command has stored. Call this after `drafts.changes()`. */
+export function checkPlaced(drafts: DraftScope, known: StoredTree["shared"] = null): void {
+  if (drafts.placed === null || drafts.placed.length === 0) return;
+  const tree = new StoredTree(known);
+  const visit = (container: object, path: () => string): boolean => {
+    const draft = drafts.draftOf(container);
+    if (draft === undefined) checkShape(localized(container), path);
+    else if (!draft.isPatched && isInState(draft)) throw sharedError(draft.path, path());
+    return tree.add(container, path);
+  };
+  for (const { draft, copy } of drafts.placed) if (copy !== undefined) tree.add(copy, () => draft.path);
+  for (const { draft, members } of drafts.placed)
+    for (const member of members)
+      if (isObject(member[1])) finished(walk(member[1], () => pathTo(draft.path, draft.kind, member[0]), visit));
+  if (tree.shared !== null) checkPlaced(drafts, tree.shared);
+}
+
+/** Runs sliced work without pauses. */
+export function finished<Result>(work: Generator<null, Result>): Result {
+  for (let step = work.next(); ; step = work.next()) if (step.done === true) return step.value;
 }
 
 /** Whether the state still has the container, or the copy that it was patched into. */

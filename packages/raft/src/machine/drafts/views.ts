@@ -2,16 +2,21 @@
 
 import { shown } from "../../runtime/api/given-options.js";
 import { siteOfCaller } from "../values/caller.js";
-import { arrayIndex, copyTree, InvalidValue, isObject, kindOf } from "../values/values.js";
+import { arrayIndex, InvalidValue, isObject, kindOf } from "../values/values.js";
 import { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS } from "./array-methods.js";
 import { cursor, MapCursor } from "./cursor.js";
 import { Draft, type Scope } from "./draft.js";
 import { inherited, readOnly } from "./inherited.js";
+import { contents, DRAFT, draftBehind, INSPECT, targetFor } from "./targets.js";
 
 export interface ViewScope extends Scope {
   /** Called before the function gets anything that leads to the built-in classes. */
   exposeBuiltIns(): void;
+  /** Called when a command reads a key that an object only inherits. */
+  readInherited(draft: Draft, key: string): void;
+  /** Throws the error, and fails the call even if the function catches it. */
+  fail(error: Error): never;
   /** Aborts the call, so that it is repeated with a real copy of the draft. */
   needsCopy(draft: Draft): never;
 }
@@ -20,43 +25,23 @@ export interface ViewScope extends Scope {
 const MAX_LISTED_BYTES = 1024;
 /** Array methods may write beyond the end before they fill the gap, but never this far. It bounds the work of truncating. */
 const MAX_GAP = 2 ** 20;
-/** The key under which a view reveals its draft. */
-const DRAFT = Symbol("draft");
-const INSPECT = Symbol.for("nodejs.util.inspect.custom");
 
-/**
- * The targets of the proxies, by prototype. The real container cannot be the target, because a proxy must report the contents of a
- * frozen target unchanged. `console.log` bypasses the handler, so each target tells it what to show.
- */
-const TARGETS = new Map(
-  [{}, Object.create(null) as object, [], new Map(), new Set()].map((target) => [
-    Reflect.getPrototypeOf(target),
-    Object.defineProperty(target, INSPECT, { value: contents, configurable: true }),
-  ]),
-);
-
-function contents(this: unknown): unknown {
-  return copyTree(this, "state");
-}
-
-const OBJECT_TARGET = TARGETS.get(Object.prototype) as object;
+const OBJECT_TARGET = targetFor(Object.prototype);
 
 export function proxyOf(base: object, scope: ViewScope, parent: Draft | null, key: unknown): object {
   const prototype = Object.getPrototypeOf(base) as object | null;
   if (prototype === Object.prototype) return new ObjectHandler(OBJECT_TARGET, base, scope, parent, key).view;
   let Class: typeof ObjectHandler | typeof CollectionHandler = prototype === null ? ObjectHandler : CollectionHandler;
-  if (Array.isArray(base)) Class = scope.purpose === "replayed" ? ArrayHandler : MovableArrayHandler;
-  return new Class(TARGETS.get(prototype) as object, base, scope, parent, key).view;
+  if (Array.isArray(base)) Class = ArrayHandler;
+  return new Class(targetFor(prototype), base, scope, parent, key).view;
 }
 
 export function createDraft(view: object, base: object, scope: Scope, parent: Draft | null, key: unknown): Draft {
-  return new (Array.isArray(base) && scope.purpose !== "replayed" ? ArrayDraft : Draft)(view, base, scope, parent, key);
+  return new (Array.isArray(base) ? ArrayDraft : Draft)(view, base, scope, parent, key);
 }
 
 export function draftOfView(value: unknown): Draft | undefined {
-  const draft = isObject(value) ? (value as { [DRAFT]?: Draft })[DRAFT] : undefined;
-  // An object may have a view as its prototype.
-  return draft?.view === value ? draft : undefined;
+  return draftBehind(value) as Draft | undefined;
 }
 
 /** Blocks every operation that would otherwise reach the shared target. */
@@ -86,7 +71,7 @@ class Handler implements ProxyHandler<object> {
     return this.draft.path;
   }
 
-  set(_base: object, key: PropertyKey, _value: unknown): boolean {
+  set(_base: object, key: PropertyKey, _value: unknown, _receiver: unknown): boolean {
     return this.refuse(`setting the property ${String(key)}`);
   }
 
@@ -103,20 +88,27 @@ class Handler implements ProxyHandler<object> {
   }
 
   preventExtensions(): boolean {
-    return this.refuse("freezing or sealing");
+    if (this.scope.purpose === "query") this.scope.needsCopy(this.draft);
+    // Freezing changes no data, so a function may catch this error.
+    throw this.#unsupported("freezing or sealing");
   }
 
-  /** Libraries compare classes and the methods of `Object.prototype` by identity, so only a classic command gets stand-ins. */
+  /** Libraries compare classes and the methods of `Object.prototype` by identity, so those get no stand-ins. */
   protected inherited(prototype: object | null, key: PropertyKey): unknown {
     const { scope } = this;
-    if (scope.purpose === "replayed" || prototype === null || !(key in Object.prototype)) return inherited(prototype, key);
+    if (prototype === null || !(key in Object.prototype)) return inherited(prototype, key);
     scope.exposeBuiltIns();
+    if (prototype === Object.prototype) scope.readInherited(this.draft, key as string);
     return key === "__proto__" ? prototype : Reflect.get(prototype, key);
   }
 
   refuse(operation: string): never {
     if (this.scope.purpose === "query") this.scope.needsCopy(this.draft);
-    throw new InvalidValue(`${this.draft.path} is a replicated ${this.draft.kind}, which does not support ${operation}`);
+    return this.scope.fail(this.#unsupported(operation));
+  }
+
+  #unsupported(operation: string): Error {
+    return new InvalidValue(`${this.draft.path} is a replicated ${this.draft.kind}, which does not support ${operation}`);
   }
 }
 
@@ -137,10 +129,17 @@ class ObjectHandler extends Handler {
     return this.draft.has(key) || key in (Object.getPrototypeOf(base) ?? Object.create(null));
   }
 
-  override set(_base: object, key: PropertyKey, value: unknown): boolean {
+  override set(_base: object, key: PropertyKey, value: unknown, receiver: unknown): boolean {
+    // An assignment to an object that inherits from the view creates a property of that object.
+    if (receiver !== this.view && Object.prototype.isPrototypeOf.call(this.view, receiver as object))
+      return Reflect.defineProperty(receiver as object, key, { value, writable: true, enumerable: true, configurable: true });
+    this.assign(key, value);
+    return true;
+  }
+
+  protected assign(key: PropertyKey, value: unknown): void {
     if (typeof key === "symbol") this.refuse("symbols as keys");
     this.draft.set(key, value);
-    return true;
   }
 
   override deleteProperty(_base: object, key: PropertyKey): boolean {
@@ -158,8 +157,7 @@ class ObjectHandler extends Handler {
   getOwnPropertyDescriptor(_base: object, key: PropertyKey): PropertyDescriptor | undefined {
     const { draft } = this;
     if (!draft.has(key)) return undefined;
-    if (draft.scope.purpose === "replayed" || isCostlyToRead(draft.peek(key)))
-      return { get: () => draft.get(key), enumerable: true, configurable: true };
+    if (isCostlyToRead(draft.peek(key))) return { get: () => draft.get(key), enumerable: true, configurable: true };
     return { value: draft.get(key), writable: true, enumerable: true, configurable: true };
   }
 }
@@ -172,16 +170,20 @@ function isCostlyToRead(value: unknown): boolean {
 
 class ArrayHandler extends ObjectHandler {
   override get(base: object, key: PropertyKey): unknown {
-    return key === "length" ? this.draft.length : super.get(base, key);
+    const draft = this.draft as ArrayDraft;
+    if (key === DRAFT) return draft;
+    if (key === "length") return draft.length;
+    const index = arrayIndex(key);
+    if (index >= 0) return draft.at(index);
+    return ARRAY_STAND_INS.get(key) ?? super.get(base, key);
   }
 
-  override set(_base: object, key: PropertyKey, value: unknown): boolean {
-    const { draft } = this;
+  protected override assign(key: PropertyKey, value: unknown): void {
+    const draft = this.draft as ArrayDraft;
     if (key === "length") return this.#truncate(Number(value));
     if (arrayIndex(key) < 0 || Number(key) > draft.length + MAX_GAP) this.refuse(`setting the property ${String(key)}`);
     draft.set(key, value);
     draft.length = Math.max(draft.length, Number(key) + 1);
-    return true;
   }
 
   override deleteProperty(base: object, key: PropertyKey): boolean {
@@ -193,26 +195,16 @@ class ArrayHandler extends ObjectHandler {
   }
 
   override getOwnPropertyDescriptor(base: object, key: PropertyKey): PropertyDescriptor | undefined {
-    return key === "length" ? { value: this.draft.length, writable: true } : super.getOwnPropertyDescriptor(base, key);
+    return key === "length"
+      ? { value: (this.draft as ArrayDraft).length, writable: true }
+      : super.getOwnPropertyDescriptor(base, key);
   }
 
-  #truncate(length: number): boolean {
-    const { draft } = this;
+  #truncate(length: number): void {
+    const draft = this.draft as ArrayDraft;
     if (!Number.isInteger(length) || length < 0 || length > draft.length) this.refuse(`setting its length to ${length}`);
     for (let index = length; index < draft.length; index += 1) draft.delete(String(index));
     draft.length = length;
-    return true;
-  }
-}
-
-class MovableArrayHandler extends ArrayHandler {
-  override get(base: object, key: PropertyKey): unknown {
-    const draft = this.draft as ArrayDraft;
-    if (key === DRAFT) return draft;
-    if (key === "length") return draft.length;
-    const index = arrayIndex(key);
-    if (index >= 0) return draft.at(index);
-    return ARRAY_STAND_INS.get(key) ?? super.get(base, key);
   }
 }
 
@@ -234,8 +226,6 @@ const ARRAY_STAND_INS = new Map(
 type Method = (draft: Draft, ...args: never[]) => unknown;
 type Methods = ReadonlyMap<PropertyKey, Method>;
 
-const ITERATORS = new Set<PropertyKey>(["keys", "values", "entries", Symbol.iterator]);
-
 class CollectionHandler extends Handler {
   /** The last method that was read, because a loop tends to read one again and again. */
   #last: readonly [key: PropertyKey, method: unknown] | undefined;
@@ -247,11 +237,6 @@ class CollectionHandler extends Handler {
     if (key === this.#last?.[0]) return this.#last[1];
     if (key === "size") return draft.size;
     const method = (draft.kind === "map" ? MAP_METHODS : SET_METHODS).get(key);
-    if (this.scope.purpose === "replayed") {
-      if (method !== undefined && ITERATORS.has(key)) return () => asGenerator(method(draft) as Iterable<unknown>);
-      if (method !== undefined && !UPSERTS.has(key)) return (...args: never[]) => method(draft, ...args);
-      return key === "__proto__" ? undefined : Reflect.get(base, key);
-    }
     if (method !== undefined) {
       this.#last = [key, readOnly((...args: never[]) => method(draft, ...args))];
       return this.#last[1];
@@ -263,8 +248,8 @@ class CollectionHandler extends Handler {
     return key === INSPECT ? contents : this.inherited(Reflect.getPrototypeOf(base), key);
   }
 
-  ownKeys(base: object): (string | symbol)[] {
-    return this.scope.purpose === "replayed" ? Reflect.ownKeys(base) : [];
+  ownKeys(): string[] {
+    return [];
   }
 }
 
@@ -280,11 +265,6 @@ const SHARED_METHODS = Object.entries({
     for (const [key, value] of entries(draft) as IterableIterator<unknown[]>) visit.call(self, value, key, draft.view);
   },
 });
-
-/** A classic command can tell the difference, because a `break` closes a generator. */
-function* asGenerator(iterator: Iterable<unknown>): Generator {
-  for (const value of iterator) yield value;
-}
 
 function resumable(generator: Iterator<unknown>): Iterator<unknown> {
   return cursor(() => generator.next());
@@ -313,7 +293,7 @@ function getOrInsertComputed(draft: Draft, key: unknown, create: (key: unknown) 
   return draft.get(key);
 }
 
-/** Only newer runtimes have these. A classic command cannot use them, because it must behave alike on every member. */
+/** Only newer runtimes have these. */
 const UPSERTS: Methods = new Map<PropertyKey, Method>(
   Object.entries({
     getOrInsertComputed,

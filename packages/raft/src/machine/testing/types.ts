@@ -26,7 +26,7 @@ export interface TestMachine<State, Commands, Events = Record<never, never>> {
   readonly now: number;
   /** The version of the state. */
   readonly stateVersion: number;
-  /** The warnings that a leader would have logged, for example about an object that is stored in two places. */
+  /** The warnings that a leader would have logged, for example about a command that has failed. */
   readonly warnings: readonly string[];
   /**
    * Moves the clock forward, and fires each timer at its deadline. If a timer's command fails with anything but a `Rejection`, it

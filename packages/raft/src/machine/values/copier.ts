@@ -5,7 +5,7 @@
  * have the same outcomes and error messages as in every release.
  */
 import { types } from "node:util";
-import { copyTree, isObject, keysOf, kindOf, MAX_DEPTH, setOwn, withLength } from "./values.js";
+import { copyTree, isObject, keysOf, kindOf, MAX_DEPTH, type Meter, setOwn, withLength } from "./values.js";
 
 /** Beyond this many values, characters and bytes, the encoding might exceed the maximum length of a string. */
 const MAX_SIZE = 2 ** 23;
@@ -14,11 +14,13 @@ const BYTE_PROPERTIES = ["valueOf", "length", "buffer", "byteOffset", "byteLengt
 
 export class Copier {
   readonly #path: () => string;
+  readonly #meter: Meter | undefined;
   #isUnusual = "toJSON" in Array.prototype;
   #size = 0;
 
-  constructor(path: () => string) {
+  constructor(path: () => string, meter?: Meter) {
     this.#path = path;
+    this.#meter = meter;
   }
 
   /** Whether every copy so far is exactly what the default codec would restore. */
@@ -28,11 +30,12 @@ export class Copier {
 
   copy(value: unknown, depth: number): unknown {
     this.#size += typeof value === "string" ? 1 + value.length : 1;
+    this.#meter?.add(value);
     if (isPrimitive(value)) return value;
     const copy = isObject(value) && depth < MAX_DEPTH ? this.#copyUsual(value, depth + 1) : null;
     if (copy !== null) return copy;
     this.#isUnusual = true;
-    return copyTree(value, this.#path(), depth);
+    return copyTree(value, this.#path(), depth, undefined, this.#meter);
   }
 
   /** Like `copy`, if only `isPreserved` is needed. The objects from a capture have no getters, and a limited size and depth. */

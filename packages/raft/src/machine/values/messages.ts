@@ -12,6 +12,7 @@ import type { MachineCodec } from "./codec.js";
 import { CommandError, Rejection } from "./errors.js";
 import { decode, encodeChecked } from "./round-trip.js";
 import { decodeText } from "./text.js";
+import type { Meter } from "./values.js";
 
 export const MAX_NAME_BYTES = 255;
 /** Not a valid first byte of UTF-8 text, so JSON that is proposed by mistake is never taken for a command. */
@@ -26,9 +27,9 @@ const MAX_FAILURE_LENGTH = 2000;
 const encoder = new TextEncoder();
 
 /** The bytes have a buffer of their own, because a program's `propose` may transfer it. */
-export function encodeCommand(codec: MachineCodec, name: string, args: readonly unknown[]): Uint8Array {
+export function encodeCommand(codec: MachineCodec, name: string, args: readonly unknown[], meter?: Meter): Uint8Array {
   const nameBytes = Buffer.from(name);
-  const body = encodeList(codec, args, "arguments");
+  const body = encodeList(codec, args, "arguments", meter);
   const bytes = new Uint8Array(2 + nameBytes.length + body.length);
   bytes[0] = COMMAND;
   bytes[1] = nameBytes.length;
@@ -44,12 +45,12 @@ export function splitCommand(bytes: Uint8Array): { readonly name: string; readon
   return { name: decodeText(bytes, 2, end), args: bytes.subarray(end) };
 }
 
-export function encodeResult(codec: MachineCodec, result: unknown): Uint8Array {
-  return joined(RESULT, result === undefined ? new Uint8Array() : encodeChecked(codec, { result }, ""));
+export function encodeResult(codec: MachineCodec, result: unknown, meter?: Meter): Uint8Array {
+  return joined(RESULT, result === undefined ? new Uint8Array() : encodeChecked(codec, { result }, "", meter));
 }
 
-export function encodeRejection(codec: MachineCodec, { message, details }: Rejection): Uint8Array {
-  return joined(REJECTION, encodeChecked(codec, { message, ...(details !== undefined && { details }) }, "rejection"));
+export function encodeRejection(codec: MachineCodec, { message, details }: Rejection, meter?: Meter): Uint8Array {
+  return joined(REJECTION, encodeChecked(codec, { message, ...(details !== undefined && { details }) }, "rejection", meter));
 }
 
 export function encodeFailure(message: string): Uint8Array {
@@ -89,8 +90,8 @@ export function decodeResult(codec: MachineCodec, bytes: Uint8Array): unknown {
 }
 
 /** Omits trailing undefined values, so that optional arguments work with codecs that lack undefined. */
-function encodeList(codec: MachineCodec, values: readonly unknown[], path: string): Uint8Array {
-  return encodeChecked(codec, values.slice(0, values.findLastIndex((value) => value !== undefined) + 1), path);
+function encodeList(codec: MachineCodec, values: readonly unknown[], path: string, meter?: Meter): Uint8Array {
+  return encodeChecked(codec, values.slice(0, values.findLastIndex((value) => value !== undefined) + 1), path, meter);
 }
 
 function joined(type: number, body: Uint8Array): Uint8Array {

@@ -17,6 +17,7 @@ import {
   isObject,
   type Kind,
   kindOf,
+  type Meter,
   pathTo,
 } from "./values.js";
 
@@ -32,8 +33,8 @@ export interface RoundTrip {
  * Throws InvalidValue if the codec would change the value. `path` names the value, or is empty for the wrapper of a result.
  * `depth` is the value's depth in the state.
  */
-export function roundTrip(codec: MachineCodec, value: unknown, path: string, depth = 0): RoundTrip {
-  const tree = copyTree(value, path, depth);
+export function roundTrip(codec: MachineCodec, value: unknown, path: string, depth = 0, meter?: Meter): RoundTrip {
+  const tree = copyTree(value, path, depth, undefined, meter);
   const result = encodeAndDecode(codec, tree, path);
   const found = difference(tree, result.copy, depth);
   if (found !== null) throw new InvalidValue(found(path));
@@ -47,23 +48,20 @@ export function isPrimitiveMember(member: Member): boolean {
   return isPrimitive(member[0]) && isPrimitive(member[1]);
 }
 
-/**
- * Returns copies of the members of a container. Throws InvalidValue if the codec would change them. With `isKept`, the copies become
- * part of the state, so they take the round trip: a substring that it has not copied would keep its whole source in memory.
- */
+/** Returns copies of the members of a container. Throws InvalidValue if the codec would change them. */
 export function checkedMembers(
   codec: MachineCodec,
   kind: Kind,
   members: readonly Member[],
   path: () => string,
   depth: number,
-  isKept = false,
+  meter?: Meter,
 ): readonly Member[] {
   if (codec !== defaultCodec || !members.every((member) => isPrimitive(member[0])))
-    return roundTripMembers(codec, kind, members, path, depth);
+    return roundTripMembers(codec, kind, members, path, depth, meter);
   if (members.every((member) => isPrimitive(member[1]))) return members;
-  if (kind === "set" || isKept) return roundTripMembers(codec, kind, members, path, depth);
-  const copier = new Copier(path);
+  if (kind === "set") return roundTripMembers(codec, kind, members, path, depth, meter);
+  const copier = new Copier(path, meter);
   const ordered = kind === "map" ? members : inKeyOrder(members);
   const copies = ordered.map((member): Member => [member[0], copier.copy(member[1], depth + 1)]);
   return copier.isPreserved ? copies : roundTripMembers(codec, kind, copies, path, depth);
@@ -91,14 +89,15 @@ function inKeyOrder(members: readonly Member[]): readonly Member[] {
 }
 
 /** Passes members through the codec inside a container of this kind, so that their keys are checked too. */
-function roundTripMembers(
+export function roundTripMembers(
   codec: MachineCodec,
   kind: Kind,
   members: readonly Member[],
   path: () => string,
   depth: number,
+  meter?: Meter,
 ): readonly Member[] {
-  const through = <Value>(value: Value): Value => roundTrip(codec, value, path(), depth).copy as Value;
+  const through = <Value>(value: Value): Value => roundTrip(codec, value, path(), depth, meter).copy as Value;
   if (kind === "map") return [...through(new Map(members))];
   if (kind === "set") return Array.from(through(new Set(members.map(([key]) => key))), (key) => [key, undefined]);
   return Object.entries(through(Object.fromEntries(members as [string, unknown][])));
@@ -108,10 +107,14 @@ function roundTripMembers(
  * Encodes the array of a command's arguments, or the wrapper of its result. Throws InvalidValue if the codec would change it. The bytes
  * are valid only until something else is encoded.
  */
-export function encodeChecked(codec: MachineCodec, wrapper: object, path: string): Uint8Array {
-  if (codec !== defaultCodec) return roundTrip(codec, wrapper, path).bytes;
-  if (Object.values(wrapper).every(isPrimitive)) return writeJson(wrapper);
-  const copier = new Copier(() => path);
+export function encodeChecked(codec: MachineCodec, wrapper: object, path: string, meter?: Meter): Uint8Array {
+  if (codec !== defaultCodec) return roundTrip(codec, wrapper, path, 0, meter).bytes;
+  const values = Object.values(wrapper);
+  if (values.every(isPrimitive)) {
+    for (const value of values) meter?.add(value);
+    return writeJson(wrapper);
+  }
+  const copier = new Copier(() => path, meter);
   const copy = Array.isArray(wrapper) ? wrapper.map((each) => copier.copy(each, 1)) : copier.copy(wrapper, 0);
   return copier.isPreserved ? writeJson(copy) : roundTrip(codec, copy, path).bytes;
 }

@@ -9,10 +9,18 @@ export type Kind = "object" | "array" | "map" | "set";
 
 /** Far below any stack size, so that all members agree on which values are too deep. */
 export const MAX_DEPTH = 100;
+/** Encoding more holes takes long, only to find out that they cannot be stored. */
+const MAX_ENCODED_HOLES = 4096;
 const CODE_OF_ZERO = 48;
 
 /** A value that cannot be replicated. The message says where it is. */
 export class InvalidValue extends Error {}
+
+/** Limits the size of a copy that is going to be encoded (size-meter.ts). */
+export interface Meter {
+  add(value: unknown): void;
+  addInside(leaf: object): void;
+}
 
 /** The prototypes of containers, besides `Object.prototype`. A subclass is a leaf, because a copy would lose its methods. */
 const CONTAINERS = new Map<object | null, Kind>([
@@ -58,20 +66,32 @@ export function pathTo(path: string, kind: Kind | null, key: unknown): string {
  * running member behave differently from one that restored two separate copies from a snapshot. `copyOther` is asked first about
  * every object, and returns its copy or undefined.
  */
-export function copyTree(given: unknown, path: string, depth = 0, copyOther?: (value: object) => unknown): unknown {
+export function copyTree(
+  given: unknown,
+  path: string,
+  depth = 0,
+  copyOther?: (value: object) => unknown,
+  meter?: Meter,
+): unknown {
+  meter?.add(given);
   if (!isObject(given)) return given;
   const value = localized(given);
   const other = copyOther?.(value);
   const kind = kindOf(value);
+  if (kind === null) meter?.addInside(value);
   if (other !== undefined || kind === null) return other ?? value;
   checkDepth(depth, path);
-  const copy = (member: unknown): unknown => copyTree(member, path, depth + 1, copyOther);
+  const copy = (member: unknown): unknown => copyTree(member, path, depth + 1, copyOther, meter);
   if (kind === "set") return new Set(Array.from(value as Set<unknown>, copy));
   if (kind === "map") return new Map(Array.from(value as Map<unknown, unknown>, ([key, member]) => [copy(key), copy(member)]));
   const source = value as Record<PropertyKey, unknown>;
   // Copy every own key, even one that the codec will drop, so that the round trip check can report it.
+  const keys = keysOf(source);
+  if (!Array.isArray(source)) for (const key of keys) meter?.add(key);
+  else if (meter !== undefined && source.length - keys.length > MAX_ENCODED_HOLES)
+    throw new InvalidValue(hasGaps(`a part of ${path || "the result"}`));
   const target = Array.isArray(source) ? withLength(source.length) : (Object.create(Reflect.getPrototypeOf(source)) as object);
-  for (const key of keysOf(source)) setOwn(target, key, copy(source[key]));
+  for (const key of keys) setOwn(target, key, copy(source[key]));
   return target;
 }
 
@@ -129,10 +149,25 @@ export function checkShape(container: object, path: () => string): void {
   const { length } = container as unknown[];
   // Indexes come first among the keys, and symbols last.
   if (kind === "array" && length > 0 && keys[length - 1] !== String(length - 1)) throw new InvalidValue(hasGaps(path()));
+  if (kind === "object") checkProperties(container, keys, path);
   const extra = kind === "object" ? keys.find((key) => typeof key === "symbol") : keys[kind === "array" ? length : 0];
   if (extra === undefined) return;
   const remedy = { object: "use a string", array: "use an object", map: "use set", set: "use add" }[kind as Kind];
   throw new InvalidValue(`${path()} has the property ${String(extra)}, which a replicated ${kind} cannot store: ${remedy}`);
+}
+
+/** A getter would be stored as its current value, and a property that is not enumerable would be lost. */
+function checkProperties(object: object, keys: readonly PropertyKey[], path: () => string): void {
+  const names = Object.getOwnPropertyNames(object);
+  for (let index = 0; index < names.length; index += 1) {
+    const name = names[index] as string;
+    if (name !== keys[index])
+      throw new InvalidValue(`${pathTo(path(), "object", name)} is not enumerable, so it cannot be stored: assign it instead`);
+    if (Object.getOwnPropertyDescriptor(object, name)?.writable === undefined)
+      throw new InvalidValue(
+        `${pathTo(path(), "object", name)} is a getter or setter, which cannot be stored: compute it in a query, or store a plainCopy`,
+      );
+  }
 }
 
 export function hasGaps(path: string): string {

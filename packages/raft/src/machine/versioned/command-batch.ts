@@ -9,7 +9,7 @@ import type { PayloadArena } from "../../runtime/log/record.js";
 import { AFTER_ITS_CALL, callWithDrafts, type Outcome } from "../drafts/call.js";
 import type { DraftChange } from "../drafts/draft.js";
 import type { DraftScope } from "../drafts/scope.js";
-import { StoredTree } from "../drafts/stored-tree.js";
+import { checkPlaced } from "../drafts/stored-tree.js";
 import { LONG_ARRAY } from "../values/arrays.js";
 import { NOT_A_COMMAND, RETURNED_PROMISE, Rejection } from "../values/errors.js";
 import {
@@ -21,7 +21,8 @@ import {
   splitCommand,
 } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
-import { InvalidValue, isPromise } from "../values/values.js";
+import { SizeMeter, TooLarge } from "../values/size-meter.js";
+import { InvalidValue, isObject, isPromise } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
 import { decodeRepair, type Handler } from "./definition.js";
@@ -45,14 +46,13 @@ const EMPTY = new Uint8Array(0);
 const REPAIR_NAME = Buffer.from("(repair)");
 /** One endless loop fails alone. After this many, a batch declines a member's further calls of the commands concerned. */
 const TOLERATED_OVERRUNS = 2;
+const MIN_METERED_BYTES = 4 * 1024 * 1024;
 const CALLS_OVERRAN =
   "the command did not run, because earlier calls of it have just exceeded the time limit (timeLimitMs): try again";
 
 export interface BatchListener {
   /** A command has a bug, or this leader does not know it. */
   failed(command: Uint8Array, message: string): void;
-  /** A command has succeeded, but probably not as its author intended. */
-  warned(title: string, message: string): void;
   /** A likely cause of failures, to append to their messages. */
   hint(): string;
 }
@@ -200,12 +200,13 @@ export class CommandBatch {
       overlays,
       mayMove: this.#mayMove,
       stopwatch,
+      meter: this.#newMeter(),
     } as const;
     let scope!: Scope;
     const outcome = callWithDrafts(tree.draftBase, options, (state) => {
       if (fills) definition.initialKeys.fill(state);
       scope = staged.scope(before);
-      return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch);
+      return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch, this.#newMeter());
     });
     return { outcome, scope };
   }
@@ -221,27 +222,36 @@ export class CommandBatch {
       if (outcome.ok) return named(this.#succeeded(work, outcome.result, outcome.drafts, scope.steps));
       const { error } = outcome;
       if (error instanceof BacklogFull) return { ...failed(error.message), code: "overloaded" };
+      if (error instanceof TooLarge) throw error;
       if (!(error instanceof Rejection)) return failed(`${describeFailure(error)}${this.#listener.hint()}`);
       // A timer has no caller that could try again after the migration, so a check of the version must not discard it.
       if (before.length > 0 && scope.hasReadVersion && this.#applied.header.version < definition.versioning.version)
         return { message: `${work.title} was rejected after it read this.version${this.#listener.hint()}` };
-      return named(this.#entry(work.name, encodeRejection(definition.codec, error), [], before));
+      return named(this.#entry(work.name, encodeRejection(definition.codec, error, outcome.drafts.meter), [], before));
     } catch (error) {
+      if (error instanceof TooLarge)
+        return failed(
+          `its changes, result, timers and events take far more than maxEntryBytes (${this.#context.maxEntryBytes}), or contain a cycle: return less, leave large containers in place, or split the work into several commands`,
+        );
       return failed(error instanceof InvalidValue ? error.message : describeFailure(error));
     } finally {
       outcome.drafts.close(AFTER_ITS_CALL);
     }
   }
 
+  /** An entry that is somewhat too large is still encoded, so that the error can name its largest part. */
+  #newMeter(): SizeMeter {
+    return new SizeMeter(this.#applied.definition.codec, Math.max(2 * this.#context.maxEntryBytes, MIN_METERED_BYTES));
+  }
+
   #succeeded(work: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Uint8Array | Failure {
-    const { title, name } = work;
     if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
     const changes = drafts.changes();
-    const alias = StoredTree.check(drafts);
-    if (alias !== null) this.#listener.warned(title, `after ${title}, ${alias}`);
-    const encoded = encodeResult(this.#applied.definition.codec, result);
+    checkPlaced(drafts);
+    addUncopied(this.#newMeter(), changes);
+    const encoded = encodeResult(this.#applied.definition.codec, result, drafts.meter);
     if (this.#missing.length > 0) this.#checkMissingKeys(work, countTraces(changes, result));
-    return this.#entry(name, encoded, changes, steps);
+    return this.#entry(work.name, encoded, changes, steps);
   }
 
   /** NaN can be intended. It is not if no argument explains it, and it disappears when the command runs with the missing keys. */
@@ -286,6 +296,18 @@ export class CommandBatch {
     // With a small maxEntryBytes, the message may have to be shortened.
     const space = this.#context.maxEntryBytes - encodeEffects(link, effects).length;
     return this.#pipeline.add(encodeEffects(link, { ...effects, result: result.subarray(0, space) }));
+  }
+}
+
+/** Counts the parts of changes that needed no copy, and have therefore not been counted yet. */
+function addUncopied(meter: SizeMeter, changes: readonly DraftChange[]): void {
+  for (const { path, deleted, members } of changes) {
+    for (const key of path) meter.add(key);
+    for (const key of deleted) meter.add(key);
+    for (const member of members) {
+      meter.add(member[0]);
+      if (!isObject(member[1])) meter.add(member[1]);
+    }
   }
 }
 

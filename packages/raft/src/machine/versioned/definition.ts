@@ -3,6 +3,7 @@ import { shown } from "../../runtime/api/given-options.js";
 import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import type { MachineCodec } from "../values/codec.js";
 import { encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
+import type { Meter } from "../values/values.js";
 import type { Item } from "./backlog.js";
 import type { BacklogName } from "./entries.js";
 import { InitialKeys } from "./missing-keys.js";
@@ -48,6 +49,7 @@ export class VersionedDefinition {
   readonly repairs = new Map<string, Handler>();
   #scope: CommandScope | null = null;
   #stopwatch = NO_LIMIT;
+  #meter: Meter | undefined;
 
   constructor(
     versioning: Versioning,
@@ -70,9 +72,11 @@ export class VersionedDefinition {
   }
 
   /** Calls `body`, during which `this` in a command refers to `scope`. */
-  within<Result>(scope: CommandScope, body: () => Result, stopwatch = NO_LIMIT): Result {
+  within<Result>(scope: CommandScope, body: () => Result, stopwatch = NO_LIMIT, meter?: Meter): Result {
     const outer = this.#scope;
     const outerStopwatch = this.#stopwatch;
+    const outerMeter = this.#meter;
+    this.#meter = meter;
     this.#scope = scope;
     this.#stopwatch = stopwatch;
     try {
@@ -80,6 +84,7 @@ export class VersionedDefinition {
     } finally {
       this.#scope = outer;
       this.#stopwatch = outerStopwatch;
+      this.#meter = outerMeter;
     }
   }
 
@@ -100,13 +105,13 @@ export class VersionedDefinition {
           throw new RangeError(`the delay of a timer is ${shown(delayMs)}: it must be a number of milliseconds, up to 100 years`);
         if (!this.commands.has(name)) throw new TypeError(`a timer cannot run ${shown(name)}: there is no such command`);
         // A deadline that has passed gives a negative delay, and such a timer is simply due.
-        return scope("after").add("timers", Math.max(0, delayMs), encodeCommand(this.codec, name, args));
+        return scope("after").add("timers", Math.max(0, delayMs), encodeCommand(this.codec, name, args, this.#meter));
       },
       cancelTimer: (id: number): boolean => scope("cancelTimer").remove("timers", id),
       emit: (name: unknown, payload: unknown): void => {
         if (typeof name !== "string" || Buffer.byteLength(name) > MAX_NAME_BYTES)
           throw new TypeError(`the name of an event is ${shown(name)}: it must be a string of at most ${MAX_NAME_BYTES} bytes`);
-        scope("emit").add("events", 0, encodeCommand(this.codec, name, [payload]));
+        scope("emit").add("events", 0, encodeCommand(this.codec, name, [payload], this.#meter));
       },
     };
   }

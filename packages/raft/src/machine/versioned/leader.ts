@@ -54,7 +54,6 @@ export class Leader implements MachineLeader {
   #rewrite: Rewrite | null = null;
   /** Set when a version change has failed. The next leader, which may run fixed code, tries again. */
   #versionFailure: string | null = null;
-  #migrationWarning: string | null = null;
   #timerFailure: { readonly id: number; readonly message: string } | null = null;
   /** Holds nothing but this log's entries, because one retained entry keeps a whole buffer alive. */
   readonly #arena = new PayloadArena();
@@ -100,7 +99,6 @@ export class Leader implements MachineLeader {
     const { refusal, header } = this.#applied;
     const batch = new CommandBatch(this.#applied, pipeline, this.#context, this.#arena, {
       failed: (command, message) => this.#warn(command, message),
-      warned: (title, message) => this.#warnings.report(title, message),
       hint: () => this.#hint(),
     });
     const decline = (command: Uint8Array): Uint8Array =>
@@ -237,7 +235,7 @@ export class Leader implements MachineLeader {
       return result;
     };
     const onCopied = yield* budget.plan(tree, "writable");
-    return { ...(yield* runMigration(definition, tree, { migrate, onCopied, warn: this.#warnOfMigration })), steps: scope.steps };
+    return { ...(yield* runMigration(definition, tree, { migrate, onCopied, version })), steps: scope.steps };
   }
 
   /**
@@ -315,7 +313,7 @@ export class Leader implements MachineLeader {
     const timer = this.#timerFailure;
     return [
       ...(header.version === 0 && this.waitingFor().length > 0 ? [this.#unconverted()] : []),
-      ...[this.#versionFailure, this.#migrationWarning].filter((warning) => warning !== null),
+      ...[this.#versionFailure].filter((warning) => warning !== null),
       ...(timer !== null && timers.items.has(timer.id) ? [timer.message] : []),
     ];
   }
@@ -323,12 +321,6 @@ export class Leader implements MachineLeader {
   #unconverted(): string {
     return `no command can run until ${this.waitingFor().join(", ")} is upgraded from a classic machine: stop it, and add version: 1`;
   }
-
-  /** A migration runs only once, so its warning stays in the status, where an operator will find it. */
-  readonly #warnOfMigration = (message: string): void => {
-    this.#migrationWarning = `after a migration, ${message}`;
-    this.#warnings.report("a migration", this.#migrationWarning);
-  };
 
   failures(): readonly string[] {
     return [this.#versionFailure, this.#timerFailure?.message].filter((failure) => failure != null);

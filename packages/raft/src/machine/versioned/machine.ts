@@ -2,30 +2,33 @@
  * The replicated state machine of a versioned definition. It applies the changes that a leader has logged, and runs no user code, so
  * it cannot diverge. The exception is the log of a classic machine, whose commands it replays (classic/replay.ts).
  */
+import { isDeepStrictEqual } from "node:util";
 import { decoding } from "../../core/bytes.js";
 import { withChecksums } from "../../runtime/api/checksums.js";
 import {
   EXECUTOR,
   type Executor,
+  executorOf,
   type LeaderContext,
   type MachineLeader,
   migrationPending,
   pendingMigration,
 } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
-import type { CommittedEntry, Results } from "../../runtime/api/state-machine.js";
+import type { CommittedEntry, Results, StateMachine } from "../../runtime/api/state-machine.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { Refusal } from "../../runtime/offline/refusal.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
 import { replay } from "../classic/replay.js";
 import { decodeClassicSnapshot } from "../classic/snapshot.js";
+import { checkState, finished } from "../drafts/stored-tree.js";
 import { NONE } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { NOT_A_COMMAND } from "../values/errors.js";
 import { decodeRefusal, encodeFailure, encodeRefusal, isFailure, splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
-import { checkShape, InvalidValue, isPromise } from "../values/values.js";
+import { InvalidValue, isPromise, type Meter } from "../values/values.js";
 import { keysAddedTo, without } from "./added-keys.js";
 import type { Applied } from "./applied.js";
 import { Backlog } from "./backlog.js";
@@ -41,7 +44,7 @@ import {
   type Step,
 } from "./entries.js";
 import { Leader } from "./leader.js";
-import { storedTreeOf, writableCopy } from "./migration.js";
+import { writableCopy } from "./migration.js";
 import { runQuery } from "./query.js";
 import { type Header, IncomingState, isVersionedSnapshot, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 import type { DefinedMachine } from "./types.js";
@@ -191,9 +194,9 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
 
   // ---- Reading ----
 
-  read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch): Result {
+  read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch, meter?: Meter): Result {
     const run = (each: (state: State) => Result): Result =>
-      runQuery(this.codec, this.tree, each as (state: object) => Result, stopwatch);
+      runQuery(this.codec, this.tree, each as (state: object) => Result, stopwatch, meter);
     if (pendingMigration(this) === null) return run(query);
     const [keys, refusedBefore] = [this.#addedKeys(), this.refusedReads];
     try {
@@ -257,7 +260,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     this.tree = new StateTree(finished(writableCopy(this.codec, this.tree)), false);
     if (isPromise(change())) throw new Refusal("change returned a promise: it must be synchronous");
     try {
-      finished(storedTreeOf(this.tree.root, checkShape));
+      finished(checkState(this.tree.root));
       // The values are checked like those of a command, and become read-only.
       const reader = new RecordReader(this.codec, "state");
       for (const record of stateRecords(this.codec, this.tree.capture(), true)) reader.push(record, false);
@@ -301,6 +304,10 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     };
   }
 
+  hasStateOf(other: StateMachine): boolean {
+    return isDeepStrictEqual(this.tree.root, (executorOf(other) as VersionedMachine<State>).tree.root);
+  }
+
   readonly refusalIn = decodeRefusal;
 
   oldestEventMs(): number {
@@ -329,9 +336,4 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
 function failureIn(data: Uint8Array): Uint8Array | null {
   const decoded = decoding(() => decodeEffects(data)?.result);
   return decoded.ok && decoded.value !== undefined && isFailure(decoded.value) ? decoded.value.slice() : null;
-}
-
-/** Runs sliced work without pauses. */
-function finished<Result>(work: Generator<null, Result>): Result {
-  for (let step = work.next(); ; step = work.next()) if (step.done === true) return step.value;
 }

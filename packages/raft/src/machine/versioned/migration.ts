@@ -4,16 +4,17 @@
  * A migration may touch the whole state, which would block the leader for seconds on drafts, so it runs on a plain copy. If it
  * changes little, its changes are logged like those of a command. Otherwise the copy is logged in parts.
  */
+import { shown } from "../../runtime/api/given-options.js";
 import { MODIFIED_BUILT_IN, saveBuiltIns } from "../drafts/built-ins.js";
 import type { DraftChange } from "../drafts/draft.js";
-import { StoredTree, walk } from "../drafts/stored-tree.js";
+import { checkState } from "../drafts/stored-tree.js";
 import { emptyLike, type SliceListener, TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
 import { localized } from "../values/realms.js";
 import { checkedMembers, decode } from "../values/round-trip.js";
 import { put, StateTree } from "../values/state-tree.js";
-import { checkShape, entriesOf, InvalidValue, isPromise, type Kind, kindOf } from "../values/values.js";
+import { entriesOf, haveOneType, InvalidValue, isObject, isPromise, type Kind, kindOf } from "../values/values.js";
 import type { VersionedDefinition } from "./definition.js";
 import { type Difference, differences } from "./difference.js";
 import type { Migration } from "./options.js";
@@ -24,7 +25,8 @@ const RETURN_REMEDY = "either modify the state and return nothing, or leave it u
 export interface Migrator {
   readonly migrate: Migration;
   readonly onCopied?: SliceListener | undefined;
-  warn(message: string): void;
+  /** The version that it produces. */
+  readonly version: number;
 }
 
 export interface Migrated {
@@ -35,29 +37,37 @@ export interface Migrated {
 
 /** Calls the migration once. Yields between the slices that it copies and checks. */
 export function* runMigration(
-  { codec, initial }: VersionedDefinition,
+  { codec, initial, versioning }: VersionedDefinition,
   tree: StateTree,
   migrator: Migrator,
 ): Generator<null, Migrated> {
   const root = yield* writableCopy(codec, tree, migrator.onCopied);
   const result = withoutPollution(() => migrator.migrate(root));
-  const returned = meaningOf(result, root);
-  const migrated = returned === "a container" ? localized(result as object) : root;
+  const migrated = isNewState(result, root) ? localized(result as object) : root;
   const found = yield* differences(codec, tree.root, root);
+  const expected = decode(codec, initial) as object;
+  // Arrow functions return values by accident, as in `(state) => state.list.map(update)`, and that must not replace the state.
+  const refuse = (what: string): never => {
+    throw new InvalidValue(`it ${what}: ${RETURN_REMEDY}`);
+  };
   if (migrated !== root) {
-    // Arrow functions return values by accident, as in `(state) => state.list.map(update)`, and that must not replace the state.
-    const refuse = (what: string): never => {
-      throw new InvalidValue(`it ${what}: ${RETURN_REMEDY}`);
-    };
     if (found?.length !== 0) refuse("both modified the state and returned another");
-    if ((yield* storedTreeOf(root)).containers.has(result as object)) refuse("returned a part of the state");
-    if (Array.isArray(migrated) && !Array.isArray(decode(codec, initial))) refuse("returned an array, but initial is not one");
+    if ((yield* checkState(root)).has(result as object)) refuse("returned a part of the state");
+    if (Array.isArray(migrated) && !Array.isArray(expected)) refuse("returned an array, but initial is not one");
     if (entriesOf(migrated).length === 0 && entriesOf(root).length > 0) refuse("returned an empty container");
+  } else if (isObject(result) && result !== root && found?.length === 0) {
+    // `(state) => (state.list ??= [])` is harmless, but `(state) => state.data` was meant to replace the state.
+    if (!haveOneType(root, expected) || keysMissingFrom(root, expected).length > 0)
+      refuse("changed nothing, and returned a part of the state or an instance of a class");
   }
-  if (returned === "a member" && found?.length === 0)
-    migrator.warn(`the state is unchanged, because the migration only returned a part of it: ${RETURN_REMEDY}`);
-  const { alias } = yield* storedTreeOf(migrated, checkShape);
-  if (alias !== null) migrator.warn(alias);
+  // A later migration may bring back a key that this one has deleted on purpose.
+  const isLast = ![...versioning.migrations.keys()].some((each) => each > migrator.version && each <= versioning.initialVersion);
+  const lost = keysMissingFrom(migrated, expected).find((key) => kindOf(tree.root) === "object" && Object.hasOwn(tree.root, key));
+  if (lost !== undefined && (isLast || migrated !== root))
+    throw new InvalidValue(
+      `its result lacks the key ${shown(lost)}, which both the old state and initial have: keep that key, or remove it from initial`,
+    );
+  yield* checkState(migrated);
   const next = new StateTree(migrated, false);
   return { tree: next, changes: found === null || migrated !== root ? null : checkedIfSmall(codec, next, found) };
 }
@@ -102,21 +112,16 @@ function checkedIfSmall(codec: MachineCodec, tree: StateTree, found: readonly Di
   });
 }
 
-function meaningOf(result: unknown, state: object): "nothing" | "a member" | "a container" {
+function isNewState(result: unknown, state: object): boolean {
   if (isPromise(result)) throw new InvalidValue("it returned a promise, but migrations must be synchronous");
-  if (kindOf(localized(result)) === null || result === state) return "nothing";
+  if (kindOf(localized(result)) === null || result === state) return false;
   // `(state) => (state.list = [])` returns a member of the state.
-  return (state instanceof Map ? [...state.values()] : Object.values(state)).includes(result) ? "a member" : "a container";
+  return !(state instanceof Map ? [...state.values()] : Object.values(state)).includes(result);
 }
 
-export function* storedTreeOf(root: object, check?: typeof checkShape): Generator<null, StoredTree> {
-  const tree = new StoredTree();
-  const visit = (container: object, path: () => string): boolean => {
-    check?.(localized(container), path);
-    return tree.add(container, path);
-  };
-  yield* walk(root, () => "state", visit);
-  return tree;
+/** The keys of a Map or an array are data, so only those of an object count. */
+function keysMissingFrom(state: object, initial: object): string[] {
+  return kindOf(initial) === "object" ? Object.keys(initial).filter((key) => !Object.hasOwn(state, key)) : [];
 }
 
 /** Yields the state in chunks of at most `maxBytes`. Throws InvalidValue for a value that the codec would change. */

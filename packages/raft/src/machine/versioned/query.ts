@@ -2,25 +2,29 @@
  * Runs a query on a versioned machine's read-only state.
  *
  * Sloppy-mode code cannot tell that its writes to a frozen object have failed, so a query starts on drafts. A long scan of drafts would
- * exceed the time limit, so a query that has only read until then goes on with frozen records (drafts/frozen.ts).
+ * exceed the time limit, so a long query goes on with frozen records (drafts/frozen.ts).
  */
 import { describeOverrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import { ArrayDraft } from "../drafts/array-draft.js";
-import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
+import { AFTER_ITS_CALL, callWithDrafts, hasMessage } from "../drafts/call.js";
 import { copyOut } from "../drafts/plain-copy.js";
+import { READ_ONLY } from "../drafts/scope.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes } from "../values/leaves.js";
 import type { StateTree } from "../values/state-tree.js";
-import { isPromise } from "../values/values.js";
+import { isPromise, type Meter } from "../values/values.js";
 
 /** This many accesses to drafts take a few milliseconds. */
 const PROXIED_READS = 20_000;
+/** How V8 and JavaScriptCore refuse a write to a frozen record. */
+const REFUSED_WRITE = /read.?only property|not extensible|(Cannot|Unable to) delete property/;
 
 export function runQuery<Result>(
   codec: MachineCodec,
   tree: StateTree,
   query: (state: object) => Result,
   stopwatch: Stopwatch | undefined,
+  meter: Meter | undefined,
 ): Result {
   const options = { codec, purpose: "query", proxiedReads: PROXIED_READS, stopwatch } as const;
   const outcome = callWithDrafts(tree.queryBase, options, query);
@@ -38,10 +42,12 @@ export function runQuery<Result>(
   try {
     // The query may have caught the error.
     if (stopwatch?.overrun != null) throw new Error(describeOverrun(stopwatch.overrun));
+    if (!outcome.ok && outcome.drafts.hasSharedFrozen && hasMessage(outcome.error, REFUSED_WRITE))
+      throw new TypeError(`a record, or its copy, is read-only, because ${READ_ONLY}`, { cause: outcome.error });
     if (!outcome.ok) throw outcome.error;
     if (isPromise(outcome.result))
       throw new TypeError("the query returned a promise: it must be synchronous, because the state can change while it waits");
-    return copyOut(outcome.result, "the query's result", ownLeaf);
+    return copyOut(outcome.result, "the query's result", ownLeaf, meter);
   } finally {
     // Drafts stay usable, because programs return class instances that refer to them. Long arrays change in place, however, so
     // they must either be preserved, or their drafts must fail instead of showing the wrong elements.

@@ -66,6 +66,8 @@ export interface Executor {
   /** The error in a command's result if the leader has refused the command, or null. */
   refusalIn?(result: Uint8Array): RaftError | null;
   status(): Omit<MachineStatus, "waitingFor">;
+  /** Compares the state with that of another instance from the same factory. */
+  hasStateOf?(other: StateMachine): boolean;
   /** Problems that need an operator's attention. */
   warnings(): readonly string[];
   /** Starts the leader's work. The node calls it again in each term, and after a batch could not be appended. */

@@ -11,7 +11,7 @@ export interface Overrun {
   readonly limitMs: number;
 }
 
-/** Measures one piece of work. */
+/** @internal Measures one piece of work. */
 export interface Stopwatch {
   /** Calls a user's function. */
   time<Result>(call: () => Result): Result;

@@ -16,6 +16,7 @@ import { asError, type Task } from "../task.js";
 import type { GroupContext } from "./context.js";
 import { type Checkpoint, type CheckpointOwner, readCheckpoint } from "./machine/durable-machine.js";
 import { MachineRunner } from "./machine/machine-runner.js";
+import { checkReplay } from "./machine/replay-check.js";
 import { checkIterable, guard } from "./machine/user-code.js";
 import { SessionTable } from "./session-table/table.js";
 import { type Restored, restoreFrom, TentativeRestore } from "./snapshots/restore.js";
@@ -149,6 +150,8 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     const { sessions, lastChunk } = early ?? (yield* restoreFrom(files, position, machine, (body) => clock.setImmediate(body)));
     if (owner === null) {
       lastChunk();
+      const newMachine = (): Machine => this.#group.newMachine();
+      yield* checkReplay(machine, { files, snapshot, recovered, newMachine, inTurn: (body) => clock.setImmediate(body) });
     } else {
       const before = new MachineRunner(machine, checkpoint?.sessions ?? new SessionTable(), {
         owner,

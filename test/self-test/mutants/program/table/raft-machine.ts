@@ -158,8 +158,8 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD07",
       title: "a large migration drops the properties of a Map",
-      find: "storedTreeOf(migrated, checkShape);",
-      replace: "storedTreeOf(migrated);",
+      find: "  yield* checkState(migrated);\n",
+      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/classic/replay.ts", "machine/define-machine", [
@@ -206,6 +206,112 @@ export const MACHINE: readonly Mutant[] = [
       title: "a classic member takes the snapshot of an unconverted state for an empty one",
       find: " || (header.version === 0 && state !== null)",
       replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "machine/refusals", [
+    {
+      id: "OM15",
+      title: "many large primitive changes are encoded before their size is checked",
+      find: "    addUncopied(this.#newMeter(), changes);\n",
+      replace: "    void addUncopied;\n",
+    },
+    {
+      id: "OM04",
+      title: "a command stores one object in two places",
+      find: "    checkPlaced(drafts);\n",
+      replace: "    void checkPlaced;\n",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/stored-tree.ts", "machine/refusals", [
+    {
+      id: "OM05",
+      title: "a mutable object inside a frozen one is stored twice",
+      find: "return !isThird;",
+      replace: "return isThird && false;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/api/define-machine.ts", "machine/refusals", [
+    {
+      id: "OM06",
+      title: "initial has one object in two places",
+      find: "finished(checkState(state as object, option))",
+      replace: "[finished, checkState]",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/call.ts", "machine/refusals", [
+    {
+      id: "OM08",
+      title: "a query's write to a real copy vanishes",
+      find: "      drafts.checkCopies();\n",
+      replace: "",
+    },
+    {
+      id: "OM07",
+      title: "a call succeeds although it has caught the refusal of a write",
+      find: "drafts.failure === null ?",
+      replace: "drafts.failure !== undefined ?",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/frozen.ts", "machine/refusals", [
+    {
+      id: "OM09",
+      title: "a long query's write to a record with a date vanishes",
+      find: "object : Object.freeze(copy)",
+      replace: "object : copy",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/views.ts", "machine/refusals", [
+    {
+      id: "OM10",
+      title: "an assignment to an object that inherits from the state changes the state",
+      find: "receiver !== this.view &&",
+      replace: "receiver === this.view &&",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/values/values.ts", "machine/refusals", [
+    {
+      id: "OM11",
+      title: "a getter is stored as its current value",
+      find: 'if (kind === "object") checkProperties(',
+      replace: "if (kind === null) checkProperties(",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/inherited-keys.ts", "machine/inherited-keys", [
+    {
+      id: "OM13",
+      title: "an inherited key that is stored in a copy is committed",
+      find: 'kindOf(successor) === "object"',
+      replace: 'kindOf(successor) === "set"',
+    },
+    {
+      id: "OM12",
+      title: 'a count for the word "constructor" is committed as the source of a function',
+      find: "draft.has(key) || ",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/plain-data", [
+    {
+      id: "OM14",
+      title: "a migration loses a key of the state",
+      find: "lost !== undefined &&",
+      replace: 'lost === "" &&',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/machine/replay-check.ts", "released/classic", [
+    {
+      id: "OM16",
+      title: "a classic log is replayed with edited commands",
+      find: " || executor.hasStateOf(replayed)) return;",
+      replace: " || end > 0) return;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/classic/draft.ts", "machine/define-machine", [
+    {
+      id: "OM17",
+      title: "a classic command that fails leaves a sparse array",
+      find: "if (hasGap) throw",
+      replace: "if (hasGap && this.length < 0) throw",
     },
   ]),
 ];

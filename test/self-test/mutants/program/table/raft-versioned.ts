@@ -86,7 +86,7 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VM04",
       title: "a rejected command's changes are logged",
-      find: "encodeRejection(definition.codec, error), [], before)",
+      find: "encodeRejection(definition.codec, error, outcome.drafts.meter), [], before)",
       replace: "encodeRejection(definition.codec, error), outcome.drafts.changes(), before)",
     },
     {

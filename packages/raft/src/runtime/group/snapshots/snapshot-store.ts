@@ -140,6 +140,11 @@ export class SnapshotStore {
     this.#stored = stored;
   }
 
+  /** Oldest first. */
+  get positions(): readonly LogPosition[] {
+    return this.#stored.map(({ position }) => position);
+  }
+
   /** Creates or removes `ON_DISK_MARKER`. */
   *recordKind(isOnDisk: boolean): Task<void> {
     if (isOnDisk === this.#wasOnDisk || this.#isClosing) return;

@@ -1,0 +1,45 @@
+/**
+ * Stops the copying of a value that cannot fit its size limit. A small value can have a huge encoding, because it can refer to one text
+ * or container many times, so measuring the encoded bytes would come too late for the heap and for the event loop.
+ *
+ * It counts no more bytes than the default codec writes. The exact limit is still checked on the encoded bytes.
+ */
+import { headOf } from "./arrays.js";
+import { defaultCodec, type MachineCodec } from "./codec.js";
+import { InvalidValue, isObject, type Meter } from "./values.js";
+
+/** A custom codec may be more compact by this factor. */
+const CUSTOM_CODEC_SLACK = 4;
+
+export class TooLarge extends InvalidValue {}
+
+export class SizeMeter implements Meter {
+  #left: number;
+  readonly #isDefaultCodec: boolean;
+
+  constructor(codec: MachineCodec, maxBytes: number) {
+    this.#isDefaultCodec = codec === defaultCodec;
+    this.#left = this.#isDefaultCodec ? maxBytes : CUSTOM_CODEC_SLACK * maxBytes;
+  }
+
+  /** Counts a key or a value, without its members. Throws TooLarge. */
+  add(value: unknown): void {
+    if (typeof value === "string") this.#left -= value.length + 2;
+    else if (typeof value === "bigint") this.#left -= value.toString(16).length;
+    else if (!isObject(value)) this.#left -= 1;
+    else if (Array.isArray(value)) this.#left -= value.length - headOf(value) + 1;
+    else this.#left -= ArrayBuffer.isView(value) ? value.byteLength : 2;
+    if (this.#left < 0) throw new TooLarge("the value is too large");
+  }
+
+  /** The default codec writes all of a class instance before that is refused. What a custom codec writes is unknown. */
+  addInside(leaf: object): void {
+    if (!this.#isDefaultCodec || leaf instanceof Date || ArrayBuffer.isView(leaf)) return;
+    const objects = new Set([leaf]);
+    for (const object of objects)
+      for (const member of Object.values(object) as unknown[]) {
+        this.add(member);
+        if (isObject(member) && !ArrayBuffer.isView(member)) objects.add(member);
+      }
+  }
+}

@@ -1,0 +1,189 @@
+/** What a machine refuses, because the outcome would differ from plain data, or would not fit a size limit. */
+import { deserialize, serialize } from "node:v8";
+import { describe, expect, test, vi } from "vitest";
+import { defineMachine, plainCopy, Rejection } from "../../src/index.js";
+import { createTestMachine } from "../../src/testing.js";
+
+type Row = { id: number; tags: string[] };
+const initial = () => ({
+  rows: [2, 1].map((id): Row => ({ id, tags: [] })),
+  one: [1],
+  byId: new Map<number, unknown>(),
+  at: new Date(0),
+  spare: null as unknown,
+});
+type State = ReturnType<typeof initial>;
+type Body = (this: { emit(name: string, payload: unknown): void }, state: State) => unknown;
+
+const define = (body: Body, options = {}) =>
+  defineMachine({
+    version: 1,
+    initial: initial(),
+    events: {} as Record<string, unknown>,
+    commands: {
+      run(state): unknown {
+        return body.call(this, state);
+      },
+    },
+    queries: { ask: (state) => body.call({ emit() {} }, state) },
+    ...options,
+  });
+
+async function committed(body: Body): Promise<State> {
+  const { client } = createTestMachine(define(body));
+  await client.run();
+  return client.read((state) => state);
+}
+
+const migrate = (body: Body) => createTestMachine(define(body)).deploy(define(body, { version: 2, migrations: { 2: body } }));
+
+describe("an object in two places", () => {
+  const shared = { n: 1 };
+
+  test.each<[string, string, Body]>([
+    ["state.rows[0]", "state.byId.get(2)", ({ rows, byId }) => void byId.set(2, rows[0])],
+    ["state.byId.get(1)", "state.byId.get(2)", ({ byId }) => void byId.set(1, shared).set(2, shared)],
+    [
+      "state.spare[0].shared",
+      "state.spare[1].shared",
+      (state) => void Object.assign(state, { spare: Array(2).fill(Object.freeze({ shared })) }),
+    ],
+    [
+      "state.spare[0][0]",
+      "state.spare[1]",
+      (state) => void Object.assign(state, { rows: [], spare: [state.rows, state.rows[0]] }),
+    ],
+  ])("such as %s and %s fails a command, a migration and defineMachine", async (first, second, body) => {
+    const message = `${first} and ${second} are the same object, but the state must be a tree: store an ID in one place, or use plainCopy`;
+    await expect(committed(body)).rejects.toThrow(message);
+    expect(() => migrate(body)).toThrow(message);
+    const state = initial();
+    body.call({ emit() {} }, state);
+    expect(() => define(body, { initial: state })).toThrow(message.replaceAll("state.", "initial."));
+  });
+
+  test.each<[string, unknown]>([
+    ["deeply frozen", Object.freeze({ list: Object.freeze([Object.freeze({ n: 1 })]) })],
+    ["a date", new Date(1)],
+  ])("is accepted if it is %s", async (_, value) => {
+    const body: Body = (state) => void Object.assign(state, { spare: [value, value, value] });
+    const states = [await committed(body), await migrate(body).client.read((state) => state)];
+    states.push(define(body, { initial: { spare: [value, value, value] } })().read((state) => state));
+    for (const { spare } of states) expect(spare).toEqual([value, value, value]);
+  });
+
+  test("is accepted as a plainCopy, or once it has left one of them", async () => {
+    const { byId } = await committed((state) => void state.byId.set(1, plainCopy(state.rows[0])).set(2, state.rows.shift()));
+    expect(byId.get(1)).toEqual(byId.get(2));
+  });
+});
+
+test.each<[string, object]>([
+  [
+    "state.spare.total is a getter",
+    {
+      get total() {
+        return 1;
+      },
+    },
+  ],
+  ["state.spare.hidden is not enumerable", Object.defineProperty({}, "hidden", { value: 1 })],
+])("a property that would not stay as it is fails the call: %s", async (message, spare) => {
+  const body: Body = (state) => void Object.assign(state, { spare });
+  await expect(committed(body)).rejects.toThrow(message);
+  expect(() => migrate(body)).toThrow(message);
+  expect(() => define(body, { initial: { spare } })).toThrow(message.replace("state", "initial"));
+});
+
+function swallowing(action: () => unknown): void {
+  try {
+    action();
+  } catch {
+    // The call must fail anyway.
+  }
+}
+
+test("a command fails even if it catches the refusal of a write", async () => {
+  await expect(committed(({ rows }) => swallowing(() => Object.assign(rows, { label: 1 })))).rejects.toThrow("does not support");
+});
+
+test("an assignment to an object that inherits from a part of the state leaves the state unchanged", async () => {
+  const state = await committed((each) => {
+    each.spare = Object.assign(Object.create(each.rows[0] as Row) as Row, { id: 9 }).id;
+  });
+  expect(state).toEqual({ ...initial(), spare: 9 });
+});
+
+describe("a query fails", () => {
+  const long = (state: State): void => {
+    for (let reads = 0; reads < 20_001; reads += 1) state.byId.has(0);
+  };
+
+  test.each<[string, Body]>([
+    ["sorts an array of one element", ({ one }) => one.sort((a, b) => a - b)],
+    ["catches the error", ({ rows }) => swallowing(() => rows.pop())],
+    ["changes a real copy", (state) => [structuredClone(state.rows), state.rows.pop()]],
+    ["sorts frozen records", (state) => [long(state), state.rows.sort((a, b) => a.id - b.id)]],
+  ])("if it %s", async (_, body) => {
+    const definition = define(body);
+    await expect(definition.at(createTestMachine(definition)).ask()).rejects.toThrow(/is read-only, .* toSorted instead of sort/);
+  });
+
+  test("after one call, if it changes a record with a date late in a scan", async () => {
+    const query = vi.fn<(state: State) => unknown>((state) => [long(state), Object.assign(state.spare as object, { n: 1 })]);
+    const { client } = createTestMachine(define(query, { initial: { ...initial(), spare: { at: new Date(0), n: 0 } } }));
+    await expect(client.read(query)).rejects.toThrow("is read-only");
+    expect(query).toHaveBeenCalledOnce();
+  });
+});
+
+describe.each([
+  ["the default codec", {}],
+  ["a custom codec", { codec: { encode: serialize, decode: deserialize } }],
+])("with %s, a small value with an encoding of gigabytes", (_, options) => {
+  const text = "x".repeat(1_000_000);
+  const repeated = <Item>(item: Item): Item[] => Array.from({ length: 10_000 }, () => item);
+  const VALUES: [string, (state: State) => unknown][] = [
+    ["one text many times", () => repeated(text)],
+    ["one part of the state many times", (state) => repeated(state.spare)],
+    ["nested repetitions", () => repeated(repeated(repeated(text.slice(0, 1000))))],
+    ["holes", () => Array(1e9)],
+  ];
+  const start = (body: Body) => {
+    const definition = define(body, { ...options, initial: { ...initial(), spare: { text } } });
+    return definition.at(createTestMachine(definition));
+  };
+
+  test.each(VALUES)("is refused before it is encoded: %s", async (_name, create) => {
+    await expect(start(create).ask()).rejects.toThrow("the result of the query ask is too large");
+    const commands: Body[] = [
+      create,
+      (state) => void state.byId.set(1, create(state)),
+      (state) => {
+        throw new Rejection("no", create(state));
+      },
+      function (state) {
+        this.emit("event", create(state));
+      },
+    ];
+    for (const body of commands) await expect(start(body).run()).rejects.toThrow("take far more than maxEntryBytes");
+  });
+
+  test("is refused as many changes, and as an argument", async () => {
+    const fill: Body = ({ byId }) => repeated(text).forEach((each, id) => void byId.set(id, each));
+    await expect(start(fill).run()).rejects.toThrow("take far more than maxEntryBytes");
+    const run = start(fill).run as (argument: unknown) => Promise<unknown>;
+    await expect(run(repeated(text))).rejects.toMatchObject({ code: "tooLarge", outcome: "not-executed" });
+    await expect(run(Array(1e7))).rejects.toThrow("is a sparse array");
+    expect(() => define(fill, { initial: Array(1e9) })).toThrow("is a sparse array");
+  });
+});
+
+test("instances of a class count toward a size limit, although the default codec refuses them", async () => {
+  class Page {
+    text = "x".repeat(1_000_000);
+  }
+  const page = new Page();
+  const definition = define(() => Array.from({ length: 10_000 }, () => page));
+  await expect(definition.at(createTestMachine(definition)).ask()).rejects.toThrow("is too large");
+});
