@@ -1,7 +1,7 @@
 /** A node replays classic commands in slices of time, so that many slow ones cannot delay its heartbeats. The clock is virtual. */
 import { expect, test } from "vitest";
 import { defineMachine } from "../../src/index.js";
-import type { Batch } from "../../src/runtime/api/executor.js";
+import type { Batch, MachineLeader } from "../../src/runtime/api/executor.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import { VirtualNodes } from "../runtime/virtual-nodes.js";
 
@@ -19,7 +19,8 @@ function mostInOneTurn(count: number, micros: number): number {
       decline: (each) => each,
       slice: (step) => void step(),
     };
-    const leader = {
+    const leader: MachineLeader = {
+      versionFailure: () => null,
       idleMs: () => Infinity,
       mayRunAhead: () => false,
       begin: () => batch,

@@ -330,8 +330,8 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
 }
 
 /**
- * The failure with which a leader has replaced a command, because it could not store the initial or converted state. A classic log may hold
- * arbitrary bytes, so these are only taken as a failure, which is also what they cause on a member that does not understand them.
+ * The failure with which a leader has replaced a command, because it could not store the initial or converted state. A classic log may
+ * hold arbitrary bytes, so these are only taken as a failure, which is also what they cause on a member that does not understand them.
  */
 function failureIn(data: Uint8Array): Uint8Array | null {
   const decoded = decoding(() => decodeEffects(data)?.result);

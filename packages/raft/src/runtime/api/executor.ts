@@ -22,7 +22,7 @@ export function executorOf(machine: StateMachine): Executor | undefined {
   return (machine as WithExecutor)[EXECUTOR];
 }
 
-/** What a member announces about its code. Both numbers are 0 for a byte-level state machine, and for a classic one of an earlier release. */
+/** What a member announces about its code. Both numbers are 0 for a byte-level or classic state machine. */
 export interface CodeVersion {
   readonly version: number;
   /** The highest version to which this member lets the state be migrated. */

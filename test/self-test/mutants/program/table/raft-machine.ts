@@ -298,7 +298,7 @@ export const MACHINE: readonly Mutant[] = [
       replace: 'lost === "" &&',
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/machine/replay-check.ts", "released/classic", [
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/replay-check.ts", "released/classic", [
     {
       id: "OM16",
       title: "a classic log is replayed with edited commands",

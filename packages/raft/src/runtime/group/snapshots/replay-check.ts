@@ -10,9 +10,9 @@ import { executorOf } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { RecoveredGroup } from "../../log/group-log.js";
 import { perform, type Task } from "../../task.js";
-import { restoreFrom } from "../snapshots/restore.js";
-import type { SnapshotStore } from "../snapshots/snapshot-store.js";
-import { MachineRunner } from "./machine-runner.js";
+import { MachineRunner } from "../machine/machine-runner.js";
+import { restoreFrom } from "./restore.js";
+import type { SnapshotStore } from "./snapshot-store.js";
 
 const ENTRIES_PER_TURN = 256;
 
