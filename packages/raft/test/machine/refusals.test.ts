@@ -19,7 +19,7 @@ const define = (body: Body, options = {}) =>
   defineMachine({
     version: 1,
     initial: initial(),
-    events: {} as Record<string, unknown>,
+    events: {} as { [name: string]: unknown; event: unknown },
     commands: {
       run(state): unknown {
         return body.call(this, state);
@@ -147,7 +147,7 @@ describe.each([
     ["one text many times", () => repeated(text)],
     ["one part of the state many times", (state) => repeated(state.spare)],
     ["nested repetitions", () => repeated(repeated(repeated(text.slice(0, 1000))))],
-    ["holes", () => Array(1e9)],
+    ["holes", () => Array<unknown>(1e9)],
   ];
   const start = (body: Body) => {
     const definition = define(body, { ...options, initial: { ...initial(), spare: { text } } });

@@ -266,6 +266,20 @@ describe("deploys", () => {
       expect(await machine.client(node, LONG_TIMEOUT).read(({ count }) => count)).toBe(3);
     }
   });
+
+  test("edited commands are refused if the log leads from an older snapshot to a different state", async () => {
+    const { deploy } = await startCluster(1, { snapshotLogEntries: 10, trailingEntries: 15 });
+    const original = counter({ version: 1 });
+    const old = await deploy("a", classic(original));
+    const client = original.client(old, { session: await old.openSession(LONG_TIMEOUT), ...LONG_TIMEOUT });
+    let count = 0;
+    const hasHistory = ({ firstLogIndex, snapshotIndex, lastApplied } = old.status()): boolean =>
+      firstLogIndex > 1 && lastApplied > snapshotIndex && lastApplied < snapshotIndex + 5;
+    while (!hasHistory()) count = await client.add(1);
+    const commands = { add: (state: { count: number }, by: number) => (state.count += 2 * by) };
+    await expect(deploy("a", defineMachine({ version: 1, initial: { count: 0 }, commands }))).rejects.toThrow("have changed");
+    expect(await original.client(await deploy("a", original), LONG_TIMEOUT).add(1)).toBe(count + 1);
+  });
 });
 
 test("a cluster that is imported from a versioned machine starts with that machine's initial state and version", async () => {

@@ -1,9 +1,6 @@
 /**
  * Passes a versioned machine's events to their handlers while this node leads. An event leaves the replicated state only after its
  * handler has succeeded, so a crash at any point makes the next leader deliver it again.
- *
- * Handlers have no time limit for their synchronous part. They have side effects, so terminating one could leave a connection pool
- * or a stream of the program half updated.
  */
 import "../../runtime/api/dispose-symbols.js";
 import { setMaxListeners } from "node:events";
