@@ -21,6 +21,7 @@ import {
   namesChange,
   type ReplaceArgs,
   type RetireArgs,
+  rebuildSettings,
   replaceChange,
   retireSettings,
 } from "./member/settings.js";
@@ -43,6 +44,7 @@ export function addCommands(program: Command, addServe: () => void, actions: Act
   program.commandsGroup("Operate a cluster:");
   addStatus(program, actions, ended);
   addMember(program, actions, ended);
+  addGroup(program, actions, ended);
   addConsole(program, async (settings) => ended(await actions.console(settings)));
   program.commandsGroup("Back up, recover and migrate:");
   addOffline(program, async (command) => ended(await actions.offline(command)));
@@ -170,6 +172,17 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
     "Cancel a change that is still waiting for its new voters. Those that have already started remain learners.",
   ).action((args: MemberArgs) => act(args, { kind: "cancel" }));
   sub("wait", "Wait until no membership change is in progress.").action((args: MemberArgs) => act(args, { kind: "wait" }));
+}
+
+function addGroup(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
+  const group = program.command("group").description("Repair one of the groups of a host.");
+  addConnection(group.command("rebuild <group> <host>"))
+    .description("Delete a group's replica on one host, and copy it again from the other replicas.")
+    .option("--timeout-ms <n>", "stop waiting after this time, while the rebuild continues (default: no limit)")
+    .option("--json", "print only the result, as one line of JSON")
+    .action(async (name: string, host: string, args: MemberArgs) =>
+      ended(await actions.member(rebuildSettings(name, host, args))),
+    );
 }
 
 function addSimulate(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {

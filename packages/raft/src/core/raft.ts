@@ -19,6 +19,7 @@ import type { Configuration, MemberRecord } from "./membership/configuration.js"
 import { changeMembership, isLeftOutBy, type MembershipOutcome, memberAt, reachable } from "./membership/membership.js";
 import { isPossibleChange, type MembershipChange } from "./membership/membership-change.js";
 import { replicationTargets } from "./membership/quorum.js";
+import { isBehindTombstone } from "./membership/tombstone.js";
 import type { Message } from "./message.js";
 import { checkCommands, isMessage } from "./message-shape.js";
 import { releaseHeld, send } from "./outbox.js";
@@ -438,6 +439,16 @@ export class Raft {
   /** @internal Whether `dismiss` is in effect. The log may still list this server. */
   get isDismissed(): boolean {
     return this.#state.dismissed;
+  }
+
+  /** @internal True for a returning member until it has caught up with what it deleted. The log may list it as a voter meanwhile. */
+  get isBehindTombstone(): boolean {
+    return isBehindTombstone(this.#state);
+  }
+
+  /** @internal */
+  get tombstone(): LogPosition | null {
+    return this.#state.tombstone;
   }
 
   /** ---- Leadership ---- */

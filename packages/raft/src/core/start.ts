@@ -32,6 +32,8 @@ export interface RaftStart {
   readonly preference?: Preference;
   /** @internal Lets a host tell a late replica from a failed one. */
   readonly hosts?: HostMonitor | null;
+  /** @internal Set if this server once deleted its log as a former member (membership/tombstone.ts). */
+  readonly tombstone?: LogPosition | null;
 }
 
 export function createState(start: RaftStart): RaftState {

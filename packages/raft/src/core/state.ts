@@ -20,7 +20,7 @@ import type { HostMonitor } from "./replication/live-hosts.js";
 import { RaftLog } from "./replication/log.js";
 import type { Progress } from "./replication/progress.js";
 import type { RaftStart } from "./start.js";
-import type { Entry, Index, MemberId, Micros, Role, Term } from "./types.js";
+import type { Entry, Index, LogPosition, MemberId, Micros, Role, Term } from "./types.js";
 
 /**
  * A configuration and the index of its entry. The index is 0 for the initial configuration, and before any configuration is
@@ -208,6 +208,8 @@ export class RaftState {
    * again.
    */
   dismissed = false;
+  /** Set if this server once deleted its log as a former member (membership/tombstone.ts). */
+  readonly tombstone: LogPosition | null;
 
   // ---- Snapshots (snapshot/) ----
 
@@ -273,6 +275,7 @@ export class RaftState {
     this.random = () => toUint32(random());
     this.preference = start.preference ?? null;
     this.hosts = start.hosts ?? null;
+    this.tombstone = start.tombstone ?? null;
     this.currentTerm = hardState.currentTerm;
     this.votedFor = hardState.votedFor;
     this.log = new RaftLog(start.logStart, start.entries);

@@ -15,6 +15,7 @@ import { MemberAccess } from "./access.js";
 import { replaceInAllGroups, surveyHost } from "./all-groups.js";
 import type { RunChange } from "./group-replacement.js";
 import { nodeRequests } from "./node-requests.js";
+import { rebuild } from "./rebuild.js";
 import { addressesIn, type ChangeEnd, type Found, type MemberRequests, storeRequests } from "./requests.js";
 import { retire } from "./retire.js";
 import type { MemberSettings } from "./settings.js";
@@ -41,6 +42,7 @@ export async function memberCommand(settings: MemberSettings, { print, redraw, n
     nowMs,
   };
   if (settings.retirement !== undefined) return retire(settings, settings.retirement, host);
+  if (settings.rebuild !== undefined) return rebuild(settings, settings.rebuild, host.print);
   if (settings.allGroups === true && change?.kind === "replace") {
     const quiet = { print: () => {}, redraw: null, nowMs };
     const run: RunChange = (wanted, requests) => new ChangeRun(settings, wanted, quiet, requests).run();

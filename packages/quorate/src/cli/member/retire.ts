@@ -16,18 +16,15 @@ import type { MemberSettings, Retirement } from "./settings.js";
 type Output = { readonly print: (line: string) => void; readonly redraw: ((line: string) => void) | null };
 
 /** A call without a timeout waits for as long as the groups need. */
-const NO_SILENCE_LIMIT = 0;
+export const NO_SILENCE_LIMIT = 0;
 
 export async function retire(settings: MemberSettings, retirement: Retirement, output: Output): Promise<ExitCode> {
   const { name, cancels, timeoutMs } = retirement;
   const { json = false, directory } = settings;
-  const host = await NodeClient.find(settings, "http").catch((error: unknown) => {
-    throw noEndpoint(settings, `${directory}: ${describeCallFailure(error)}`);
-  });
-  if (host === null)
-    throw usage(
-      "member retire works only on a host with many groups: pass a host's directory with --data, or use quorate member remove",
-    );
+  const host = await findHost(
+    settings,
+    "member retire works only on a host with many groups: pass a host's directory with --data, or use quorate member remove",
+  );
   const progress = new Progress(name, json ? { print: () => {}, redraw: null } : output);
   try {
     await host.call(
@@ -45,6 +42,15 @@ export async function retire(settings: MemberSettings, retirement: Retirement, o
     : `${name} has been retired: it holds no groups, and is no longer a host`;
   output.print(json ? printableJson({ name, retired: !cancels }) : summary);
   return 0;
+}
+
+/** `misuse` is the error for a member without a local socket. */
+export async function findHost(settings: MemberSettings, misuse: string): Promise<NodeClient> {
+  const host = await NodeClient.find(settings, "http").catch((error: unknown) => {
+    throw noEndpoint(settings, `${settings.directory}: ${describeCallFailure(error)}`);
+  });
+  if (host === null) throw usage(misuse);
+  return host;
 }
 
 class Progress {
@@ -84,7 +90,7 @@ class Progress {
   }
 }
 
-function failureOf(error: unknown, directory: string | undefined): unknown {
+export function failureOf(error: unknown, directory: string | undefined): unknown {
   if (error instanceof RaftError) return new CommandFailure(printable(withCommands(error.message)));
   if (!(error instanceof CallError)) return error;
   return new CommandFailure(

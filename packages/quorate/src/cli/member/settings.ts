@@ -33,12 +33,21 @@ export interface Retirement {
   readonly timeoutMs: number | undefined;
 }
 
+export interface Rebuild {
+  readonly group: string;
+  readonly host: string;
+  /** Undefined if the command waits for as long as the replica needs to catch up. */
+  readonly timeoutMs: number | undefined;
+}
+
 export interface MemberSettings extends Connection {
   readonly timeoutMs: number;
   /** The requested change, or null to list the members. */
   readonly change: WantedMemberChange | null;
   /** Takes the place of `change`. */
   readonly retirement?: Retirement;
+  /** Takes the place of `change`. */
+  readonly rebuild?: Rebuild;
   readonly force?: true;
   readonly allGroups?: true;
   /** Print only the final member list, as JSON. */
@@ -66,6 +75,15 @@ export function retireSettings(name: string, args: RetireArgs): MemberSettings {
   const cancels = args.cancel === true;
   const timeoutMs = cancels || args.timeoutMs !== undefined ? settings.timeoutMs : undefined;
   return { ...settings, change: null, retirement: { name: checkName("the host's name", name), cancels, timeoutMs } };
+}
+
+export function rebuildSettings(group: string, host: string, args: MemberArgs): MemberSettings {
+  const settings = memberSettings(args, null);
+  const timeoutMs = args.timeoutMs === undefined ? undefined : settings.timeoutMs;
+  return {
+    ...settings,
+    rebuild: { group: checkName("the group's name", group), host: checkName("the host's name", host), timeoutMs },
+  };
 }
 
 export function addChange(address: string, args: AddArgs): WantedMemberChange {

@@ -21,8 +21,9 @@ function shortList(texts: readonly string[]): string {
 
 const UNCHECKED = "the state machine's own storage was not checked";
 
-function groupText({ name, id, last, onDisk, verdict }: ScannedDirectory["groups"][number]): string {
-  const holds = last.index === 0 ? "no data on this host" : `up to entry ${last.index} of term ${last.term}`;
+function groupText({ name, id, last, onDisk, isDeleted, verdict }: ScannedDirectory["groups"][number]): string {
+  const empty = isDeleted ? "has left this host, which keeps only a tombstone" : "no data on this host";
+  const holds = last.index === 0 ? empty : `up to entry ${last.index} of term ${last.term}`;
   return `${printable(JSON.stringify(name))} (id ${id}): ${verdict === "note" ? "" : `${WORDS[verdict]}, `}${holds}${onDisk ? `; ${UNCHECKED}` : ""}`;
 }
 

@@ -34,5 +34,7 @@ export function stuckGroupLines(groups: readonly StuckGroup[]): string[] {
 
 /** Names the commands in place of the library's methods. */
 export function withCommands(text: string): string {
-  return text.replaceAll(/host\.membership\.(add|remove|cancel)/g, "quorate member $1");
+  return text
+    .replaceAll(/host\.membership\.(add|remove|cancel)/g, "quorate member $1")
+    .replaceAll("host.rebuildReplica", "quorate group rebuild");
 }

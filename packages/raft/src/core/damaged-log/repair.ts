@@ -21,6 +21,7 @@ import { leaderStickiness } from "../election/vote.js";
 import type { Configuration } from "../membership/configuration.js";
 import { decodeConfiguration } from "../membership/configuration-codec.js";
 import { hasQuorum, replicationTargets } from "../membership/quorum.js";
+import { isBehindTombstone } from "../membership/tombstone.js";
 import type { EntryStatusRequest, EntryStatusResponse } from "../message.js";
 import { send } from "../outbox.js";
 import { mayHavePromised, usesLeases } from "../reads/lease.js";
@@ -162,9 +163,10 @@ function entryOf({ log, repair }: RaftState, { index, term }: LogPosition): Entr
   return entry === null || isLost(entry) || entry.term !== term ? null : entry;
 }
 
-/** A server that may have had the entry, but has lost or compacted it, must not report that it does not have it. */
-function canRuleOut({ log, repair }: RaftState, index: Index): boolean {
-  return repair === null && index > log.start.index;
+/** A server that may have had the entry, but has lost, compacted or deleted it, must not report that it does not have it. */
+function canRuleOut(state: RaftState, index: Index): boolean {
+  const { log, repair } = state;
+  return repair === null && index > log.start.index && !isBehindTombstone(state);
 }
 
 /**

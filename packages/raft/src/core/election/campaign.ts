@@ -11,6 +11,7 @@ import { onRepairTimeout } from "../damaged-log/repair.js";
 import { STEP_DOWN } from "../event.js";
 import { invariant } from "../invariants.js";
 import { isVoter, replicationTargets, voteOutcome } from "../membership/quorum.js";
+import { isBehindTombstone } from "../membership/tombstone.js";
 import type { RequestPreVoteResponse, RequestVoteResponse, TimeoutNow } from "../message.js";
 import { send } from "../outbox.js";
 import { boundByLease, campaignsFrom } from "../reads/lease.js";
@@ -41,7 +42,7 @@ export function onElectionTimeout(state: RaftState): void {
  * 4.2.2).
  */
 export function mayCampaign(state: RaftState): boolean {
-  if (state.campaignsSuspended) return false;
+  if (state.campaignsSuspended || isBehindTombstone(state)) return false;
   return !state.dismissed && possibleConfigurations(state).some(({ configuration }) => isVoter(configuration, state.id));
 }
 
@@ -96,7 +97,7 @@ export function startElection(state: RaftState, reason: string, leadershipTransf
  */
 export function handleTimeoutNow(state: RaftState, from: MemberId, message: TimeoutNow): void {
   if (state.leaderId !== from) return ignore(state, from, message, "notExpected");
-  if (state.campaignsSuspended) return ignore(state, from, message, "notExpected");
+  if (state.campaignsSuspended || isBehindTombstone(state)) return ignore(state, from, message, "notExpected");
   // The local configuration may be newer than the one that the leader used to choose this server.
   if (!isVoter(configurationOf(state), state.id)) return ignore(state, from, message, "notVoter");
   startElection(state, "the leader transferred leadership to it", true);

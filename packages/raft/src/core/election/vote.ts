@@ -1,6 +1,7 @@
 /** Whether this server votes for a candidate (Raft Figure 2 and section 5.4.1), or would (pre-vote, dissertation section 9.6). */
 import type { VoteRefusal } from "../event.js";
 import { invariant } from "../invariants.js";
+import { isBehindTombstone } from "../membership/tombstone.js";
 import type { RequestPreVote, RequestVote } from "../message.js";
 import { send } from "../outbox.js";
 import { boundByLease } from "../reads/lease.js";
@@ -30,6 +31,8 @@ function refusalOfVote(state: RaftState, ballot: Ballot): VoteRefusal | null {
   // A server without a configuration never votes. Any other server may vote for a candidate outside its configuration
   // (dissertation section 4.1).
   if (configurationOf(state).voters.length === 0) return "noConfiguration";
+  // The same holds for a returning member, whose log may so far show only an obsolete configuration.
+  if (isBehindTombstone(state)) return "noConfiguration";
   // A repeated request from the same candidate is granted again, because the first response may have been lost.
   if (kind === "vote" && state.votedFor !== null && state.votedFor !== candidate) return "votedForOther";
   return state.log.isUpToDate(lastLogIndex, lastLogTerm) ? null : "logNotUpToDate";

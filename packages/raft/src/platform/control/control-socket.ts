@@ -111,6 +111,11 @@ async function execute(
       ...(method === "retire" && { onProgress }),
     });
   }
+  if (method === "rebuildReplica") {
+    if (target.host === undefined)
+      throw invalid("only a host with many groups can rebuild a replica: use quorate member replace");
+    return target.host.rebuildReplica(String(args?.[0]), String(args?.[1]), { ...request.options, signal: call.signal });
+  }
   return callNode(target.node, request, call, () =>
     invalid(`the application's version of @quorate/raft does not support ${shown(method)}: upgrade it`),
   );

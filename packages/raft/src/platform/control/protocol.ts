@@ -20,7 +20,9 @@ export const CONTROL_SOCKET = "lock.0";
 export const MEMBERSHIP_METHODS = ["add", "remove", "replace", "promote", "demote", "readdress", "cancel", "wait"] as const;
 export type MembershipMethod = (typeof MEMBERSHIP_METHODS)[number];
 
-export interface ControlRequest<Extra extends string = "describe" | "readiness" | "retire" | "cancelRetirement"> {
+export interface ControlRequest<
+  Extra extends string = "describe" | "readiness" | "retire" | "cancelRetirement" | "rebuildReplica",
+> {
   /**
    * `describe` returns a `Description`. If it gets a timeout, a host also locates the groups of which it is not a member. `readiness`
    * takes a timeout too. The others call the method of the same name, of the node or the host.

@@ -25,7 +25,7 @@ export interface Target {
   readiness(timeoutMs: number): NodeReadiness | Promise<NodeReadiness>;
   details?(locateMs: number): Details | Promise<Details>;
   /** Only for a whole host. */
-  readonly host?: Pick<RaftHost, "retire" | "cancelRetirement">;
+  readonly host?: Pick<RaftHost, "retire" | "cancelRetirement" | "rebuildReplica">;
 }
 
 export function nodeTarget(node: RaftNode, group?: string): Target {

@@ -69,6 +69,7 @@ const NODE_CALL_OPTIONS = {
   locate: { ...REQUEST, refresh: BOOLEAN },
   retire: { ...REQUEST, onProgress: FUNCTION },
   cancelRetirement: REQUEST,
+  rebuildReplica: REQUEST,
   metrics: { groups: listOf(STRING) },
   client: { ...COMMAND, onlyInTerm: INDEX, session: withMethods("the result of `await node.openSession()`", "propose") },
   at: COMMAND,

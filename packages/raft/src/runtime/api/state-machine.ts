@@ -55,6 +55,12 @@ export interface DurableStorage {
   beginRestore(): void;
   /** Called when the node closes or fails. */
   close(): void;
+  /**
+   * Deletes the storage durably, and then calls `done`, synchronously or later. A host calls it when a group has moved away, or its
+   * replica is rebuilt. It is the only method that is called on this instance. The call can be repeated, so the storage may be
+   * missing or partly deleted. Without this method, the storage is kept, and a host that returns to the group resumes from it.
+   */
+  destroy?(done: (error: Error | null) => void): void;
 }
 
 /** One result per command, in order. `undefined` stands for an empty result. */

@@ -222,6 +222,19 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    * ```
    */
   cancelRetirement(name: string, options?: Omit<RetireOptions, "onProgress">): Promise<void>;
+  /**
+   * Rebuilds a group's replica on one host from the other replicas, for example after its state machine has failed. The replica is
+   * removed from the group, deletes its data, and is then added again. It works with or without `placement`, and can be called on any
+   * host. Rejects with `votersNotReady`, and changes nothing, if the other voters have no quorum without it. An on-disk state machine
+   * needs `durable.destroy`, or its database must have been moved aside.
+   *
+   * There is no default timeout. After a timeout or an abort, a rebuild that has begun continues while this host runs.
+   *
+   * ```ts
+   * await host.rebuildReplica("orders", "c");
+   * ```
+   */
+  rebuildReplica(group: string, host: string, options?: Omit<RetireOptions, "onProgress">): Promise<void>;
   /** Like `RaftNode.failed`, for the whole host. If a single group fails, only that group's `failed` resolves. */
   readonly failed: Promise<RaftError>;
   status(): RaftHostStatus;
@@ -371,6 +384,12 @@ export function createHostApi<Machine extends StateMachine>(
       checkName("group", name);
       const { timeoutMs, signal, force } = optionsOf("removeGroup", options);
       await promised<true>(host.root, signal, (settle) => host.remove(name, { timeoutMs, force }, settle));
+    },
+    rebuildReplica: async (group, name, options) => {
+      checkName("group", group);
+      readOption("the host's name", STRING, name);
+      const { timeoutMs, signal } = optionsOf("rebuildReplica", options);
+      await promised<true>(host.root, signal, (settle) => host.rebuilds.rebuild(group, name, timeoutMs, settle));
     },
     group: (name) => {
       const found = host.find(readOption("the name", STRING, name));

@@ -23,6 +23,7 @@ import { memberName, memberOf } from "../member-id.js";
 import type { Clock, PeerAddress, PeerHello } from "../ports.js";
 import type { Task } from "../task.js";
 import { Timers } from "../timers.js";
+import type { Tombstone } from "../wire/notes.js";
 import type { GroupPayload, PeerLog } from "../wire/payload.js";
 import type { GroupContext, ProcessServices } from "./context.js";
 import { Transfers } from "./leadership/transfers.js";
@@ -74,6 +75,7 @@ export interface HostServices {
   beforeChange(group: Group, done: () => void): void;
   obstacleToChange(group: Group): string | null;
   leave(done: () => void): void;
+  tombstoneOf(group: number): Tombstone | null;
   readonly reasonToKeepData: string | null;
 }
 
@@ -213,11 +215,16 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return isListed(raft) && !this.isNonMember ? "running" : "joining";
   }
 
-  /** True for a host's node in a group that runs on other hosts. If it missed the move, its log still lists it. */
+  /** True for a host's node in a group that runs on other hosts. Its log may list it if it missed the move, or is returning. */
   get isNonMember(): boolean {
     const raft = this.#started?.raft;
     if (raft === undefined) return this.#isForeign && !this.hasStopped;
-    return this.number !== GROUP && (raft.isDismissed || !isListed(raft));
+    return this.number !== GROUP && (raft.isDismissed || raft.isBehindTombstone || !isListed(raft));
+  }
+
+  /** Set if its host once deleted the group's data as a former member. */
+  get tombstone(): Tombstone | null {
+    return this.#host?.tombstoneOf(this.number) ?? null;
   }
 
   /** True while running or joining. This is checked for every command, so unlike `state` it does not scan the members. */

@@ -4,15 +4,18 @@
  */
 import type { Configuration } from "../../core/membership/configuration.js";
 import { decodeConfiguration } from "../../core/membership/configuration-codec.js";
+import { isBehind } from "../../core/membership/tombstone.js";
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { RaftStart } from "../../core/start.js";
+import { type LogPosition, NO_POSITION } from "../../core/types.js";
 import { invalid } from "../api/given-options.js";
 import { INSTANCE_IN_USE } from "../api/machine-factory.js";
 import type { DurableStorage, StateMachine } from "../api/state-machine.js";
 import { GROUP, type RecoveredGroup } from "../log/group-log.js";
 import { REMEDY, REMEDY_ALONE, REMEDY_GROUP } from "../log/remedy.js";
 import { memberId } from "../member-id.js";
-import { asError, type Task } from "../task.js";
+import { asError, perform, type Task } from "../task.js";
+import type { Tombstone } from "../wire/notes.js";
 import type { GroupContext } from "./context.js";
 import { type Checkpoint, type CheckpointOwner, readCheckpoint } from "./machine/durable-machine.js";
 import { MachineRunner } from "./machine/machine-runner.js";
@@ -35,7 +38,7 @@ export interface LoadedState<Machine> {
 }
 
 type Context<Machine> = Pick<GroupContext<Machine>, "clock" | "founding" | "hostProcess" | "newMachine" | "number" | "options"> &
-  User;
+  User & { readonly tombstone: Tombstone | null };
 
 interface User {
   readonly running: { readonly runner: { readonly machine: StateMachine } } | null;
@@ -83,9 +86,26 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     this.#claim.group = null;
   }
 
+  get tombstone(): Tombstone | null {
+    return this.#group.tombstone;
+  }
+
   /** Whether the state machine has been created, and has storage that is not closed. */
   get isOnDisk(): boolean {
     return this.#durable !== null;
+  }
+
+  /** Whether the state machine has been created, and has storage that it cannot delete. */
+  get keepsStorage(): boolean {
+    return this.#durable !== null && this.#durable.destroy === undefined;
+  }
+
+  /** Creates the state machine, and returns whether its storage has data that it cannot delete. The loader must still be closed. */
+  keepsStoredData(): boolean {
+    const { durable } = this.makeMachine();
+    if (durable === undefined || !this.keepsStorage) return false;
+    const records = guard("durable.open", () => durable.open());
+    return [...checkIterable("durable.open", records)].length > 0;
   }
 
   /** Creates the state machine. `openMachine` calls this too, because an exception in user code must fail only this group. */
@@ -118,8 +138,25 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     }
   }
 
+  /** Tells an on-disk state machine to delete its storage. The loader must still be closed. */
+  *destroyMachine(): Task<void> {
+    this.makeMachine();
+    const durable = this.#durable;
+    if (durable?.destroy === undefined) return;
+    this.#durable = null;
+    yield* perform((done) => {
+      try {
+        durable.destroy?.((error) => done(error == null ? null : asError(error)));
+      } catch (thrown) {
+        done(asError(thrown));
+      }
+    });
+  }
+
   beyondRepair(found: LostLog): { readonly why: string; readonly remedy: string } | null {
-    const { options, founding, hostProcess } = this.#group;
+    const { options, founding, hostProcess, tombstone } = this.#group;
+    // The log of a returning member lists obsolete members, perhaps only itself. Those in its tombstone have everything.
+    if (tombstone !== null && isBehind(endOf(found), tombstone.last)) return null;
     const own = memberId(options.id, found.incarnation);
     const first = founding ?? hostProcess.initialConfigurationOf(found.incarnation, found.founders);
     const known = newestConfiguration(found.recovered, found.snapshot?.configuration ?? first);
@@ -178,6 +215,13 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
 
 function closedError(): Error {
   return new Error("the node was closed while it was being opened");
+}
+
+/** The last position that a damaged log is known to have reached. */
+function endOf({ recovered, snapshot }: LostLog): LogPosition {
+  const inLog = recovered.recovering?.remaining?.at(-1) ?? recovered.entries.at(-1) ?? recovered.start;
+  const inSnapshot = snapshot === null ? NO_POSITION : positionOf(snapshot);
+  return isBehind(inLog, inSnapshot) ? inSnapshot : inLog;
 }
 
 /** The newest configuration that can be read. */

@@ -3,7 +3,7 @@ import type { SnapshotMetadata } from "../../core/output.js";
 import type { Index } from "../../core/types.js";
 import type { GroupLog, GroupLogHandler, RecoveredGroup } from "../log/group-log.js";
 import type { LogCounters } from "../log/write-ahead-log.js";
-import type { FounderRecord } from "../wire/notes.js";
+import type { FounderRecord, Tombstone } from "../wire/notes.js";
 import type { Checkpoint, CheckpointOwner } from "./machine/durable-machine.js";
 import type { EarlyRestore } from "./snapshots/snapshot-file.js";
 import type { SnapshotStore } from "./snapshots/snapshot-store.js";
@@ -11,6 +11,8 @@ import type { SnapshotStore } from "./snapshots/snapshot-store.js";
 /** The callbacks that a group provides while its data directory is being opened. */
 export interface StoredGroup {
   readonly number: number;
+  /** Set if this host once deleted the group's data as a former member. */
+  readonly tombstone?: Tombstone | null;
   /** Receives a large snapshot while it is verified, before `openMachine` is called. */
   readonly earlyRestore?: EarlyRestore;
   /**

@@ -23,17 +23,21 @@ export function canUnload({ isUp, running, proposals, reads, transfers }: Reques
 /** Once the storage is closed, `done` receives a number that exceeds all request IDs of this core, or 0 if none has started. */
 export function unload(group: UnloadingGroup, done: (nextRequestId: number) => void): void {
   const { number, hostProcess, loader, storage, running } = group;
-  const nextRequestId = running === null ? 0 : endCore(group, running);
+  if (running !== null) endCore(group, running);
+  const nextRequestId = nextRequestIdOf(group);
   const user = { number, hostProcess, loader, storage, warning: (message: string) => group.warning(message) };
   hostProcess.end(group, () => closeDirectory(user, () => done(nextRequestId)));
 }
 
-/** Returns the next unused request ID. */
-function endCore({ proposals, reads }: UnloadingGroup, started: StartedGroup<StateMachine>): number {
+/** A number that exceeds all request IDs of a core that has stopped, or 0 if none has started. */
+export function nextRequestIdOf({ running, reads }: Pick<RequestTarget, "reads" | "running">): number {
+  return running === null ? 0 : Math.max(running.driver.newRequestId(), reads.takeNumber());
+}
+
+function endCore({ proposals, reads }: UnloadingGroup, started: StartedGroup<StateMachine>): void {
   stopCore(started, true);
   started.membership.settleAll(() => withoutReplica({ code: "notLeader", outcome: "unknown", message: NO_REPLICA }));
   reads.failAll();
   // This function holds the state machine.
   proposals.refusalIn = null;
-  return Math.max(started.driver.newRequestId(), reads.takeNumber());
 }

@@ -55,6 +55,8 @@ import { knownGroup, locateByName } from "./locating/locate-call.js";
 import type { GroupLocation } from "./locating/location.js";
 import type { PlacementOptions } from "./placement/options.js";
 import { Placer } from "./placement/placer.js";
+import { RebuildCalls } from "./rebuilding/rebuild-calls.js";
+import { RebuildSteps } from "./rebuilding/rebuild-steps.js";
 import { Routing } from "./routing/routing.js";
 
 /** Groups open and close a few at a time, or the host would fall silent, and its peers would take it for dead. */
@@ -87,6 +89,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   /** Changes the set of hosts. */
   readonly removal: HostRemoval;
   readonly placer: Placer;
+  readonly rebuilds: RebuildCalls;
   readonly formats: FormatGate;
   readonly leaders: ConfirmedLeaders;
   readonly guard: MarkGuard;
@@ -107,6 +110,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly #reconciler: Reconciler<Machine>;
   readonly #calls: GroupCalls<Machine>;
   readonly #restorer: GroupRestorer<Machine>;
+  readonly #rebuildSteps: RebuildSteps<Machine>;
   readonly #warnings: HostWarnings;
   readonly #balancer: LeaderBalancer | null;
   /** Null until its first use. */
@@ -170,6 +174,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.placer = placer;
     this.#calls = new GroupCalls({ root, local, formats: this.formats, removals, confirmations, capacity, placer });
     this.#restorer = new GroupRestorer({ root, local, calls: this.#calls, reconciler: this.#reconciler, placer, directory });
+    this.#rebuildSteps = new RebuildSteps({ root, local, phases, failureOf: (group) => this.#reconciler.failureOf(group) });
+    this.rebuilds = new RebuildCalls({ root, formats: this.formats, steps: this.#rebuildSteps });
     this.#warnings = new HostWarnings(this);
     this.#balancer =
       options.balanceLeaders === true ? new LeaderBalancer(this, this.#process, (group) => placer.mover.mustMove(group)) : null;
@@ -210,6 +216,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       obstacleToChange: (group) => (group === this.root ? null : this.guard.obstacleOf(group)),
       leave: (done) => this.onRemoved(() => this.#stopGroups(true, done)),
       warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfHost() : [])],
+      tombstoneOf: (group) => this.#local.tombstones.get(group) ?? null,
       get reasonToKeepData() {
         return warnings().reasonToKeepData;
       },
@@ -222,6 +229,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     else if (note.kind === "leave" || note.kind === "idle") this.farewell.received(from, note);
     else if (note.kind === "marked") this.formats.received(from);
     else if (note.kind === "placement") this.placer.announcements.received(from, note);
+    else if (note.kind === "exclusionQuery" || note.kind === "excluded") this.#reconciler.exclusions.received(from, note);
+    else if (note.kind === "rebuildQuery" || note.kind === "rebuildResponse") this.rebuilds.received(from, note);
     else this.surveys.received(from, note);
   }
 
@@ -341,6 +350,14 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
   startFailureOf(group: number): string | null {
     return this.#phases.failureOf(group);
+  }
+
+  refusalOf(group: number): string | null {
+    return this.#local.get(group)?.refusal ?? null;
+  }
+
+  isRebuilding(group: number): boolean {
+    return this.#rebuildSteps.isHeld(group);
   }
 
   nodeOf(group: number): Group<Machine> | undefined {

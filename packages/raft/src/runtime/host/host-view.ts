@@ -3,7 +3,8 @@ import type { Index, MemberId, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { memberName } from "../member-id.js";
 import { perform, type Task } from "../task.js";
-import type { GroupReport } from "../wire/notes.js";
+import type { GroupReport, HostNote } from "../wire/notes.js";
+import { encodeNote } from "../wire/payload.js";
 import type { GroupCensus } from "./health/group-census.js";
 import type { GroupRecord } from "./lifecycle/group-files.js";
 import type { GroupList } from "./list/group-list.js";
@@ -28,6 +29,10 @@ export interface HostView {
   readonly unstarted: Iterable<GroupRecord>;
   /** Why the last attempt to start a group has failed. Null if it is not among `unstarted`. */
   startFailureOf(group: number): string | null;
+  /** Why a group that has a node could not be opened. */
+  refusalOf(group: number): string | null;
+  /** Whether one of the group's replicas is being rebuilt, so that placement must leave the group alone. */
+  isRebuilding(group: number): boolean;
 }
 
 /**
@@ -68,6 +73,13 @@ export function hostsOf(root: Root): readonly MemberId[] {
 
 export function isHostDown(root: Root, id: MemberId): boolean {
   return id !== ownIdOf(root) && root.hostProcess.isDown(id);
+}
+
+/** Sends a note that release 0.13.0 does not know. It is dropped if that host runs that release, or is not connected. */
+export function sendToHost({ hostProcess }: Root, to: MemberId, note: HostNote): void {
+  const { peers } = hostProcess;
+  const connection = peers.connectionTo(to, "main");
+  if (connection !== null && peers.speaks(connection, 15) && peers.send(connection, encodeNote(0, note))) hostProcess.flush();
 }
 
 /** The duration of `count` election timeouts. */

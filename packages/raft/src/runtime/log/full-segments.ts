@@ -11,7 +11,7 @@ export interface Segment {
   /** The size of the file. */
   readonly size: number;
   /** Highest index of an entry in it, by group. */
-  readonly highest: ReadonlyMap<number, Index>;
+  readonly highest: Map<number, Index>;
   readonly runs: EntryRuns;
 }
 

@@ -28,7 +28,6 @@ export interface JointLog {
 }
 
 export interface ActiveSegment extends Segment {
-  readonly highest: Map<number, Index>;
   readonly file: DiskFile;
   /** Where the next batch goes. */
   position: number;
@@ -75,12 +74,18 @@ export function inBatches(writes: readonly GroupWrite[], maxBytes: number): read
   return batches;
 }
 
+/** Whether a write discards everything that its group has written before, including the position of its snapshot. */
+export function isFromScratch({ position, keepSuffix }: NonNullable<GroupWrite["batch"]["logStart"]>): boolean {
+  return position.index === 0 && !keepSuffix;
+}
+
 /** A group's log bounds after the batch has been appended. */
 export function boundsAfter(before: GroupBounds, { hardState, logStart, entries }: GroupWrite["batch"]): GroupBounds {
   let { start, last } = before;
   if (logStart !== null) {
     const { position, keepSuffix } = logStart;
-    if (position.index > start.index) start = position;
+    // The start moves back only if the log is erased.
+    if (position.index > start.index || (isFromScratch(logStart) && entries.length === 0)) start = position;
     if (!keepSuffix || last.index < position.index) last = position;
   }
   const end = entries.at(-1);

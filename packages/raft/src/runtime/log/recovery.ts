@@ -15,7 +15,7 @@ import type { ReadBatch } from "./batch.js";
 import { addRuns, type EntryRuns } from "./entry-runs.js";
 import type { Segment } from "./full-segments.js";
 import type { RecoveredGroup } from "./group-log.js";
-import type { LogEnd } from "./joint-segments.js";
+import { isFromScratch, type LogEnd } from "./joint-segments.js";
 import { type Damaged, LogReader, type SegmentToRead } from "./log-reader.js";
 import { foreignOwner, type Owner } from "./owner-block.js";
 import { PayloadArena } from "./record.js";
@@ -178,6 +178,8 @@ export class LogReplay {
       const replayed = this.#group(group);
       if (item === undefined) {
         restartLog(replayed, logStart.position, logStart.keepSuffix);
+        // The entries of an erased log would otherwise keep their segments alive, because they are above its new start.
+        if (isFromScratch(logStart)) for (const segment of this.segments) segment.highest.delete(group);
         continue;
       }
       if (!replayed.broken) appendEntry(replayed, item, path);

@@ -8,7 +8,7 @@
 
 import { invariant } from "../../core/invariants.js";
 import type { PersistBatch } from "../../core/output.js";
-import type { HardState, Index, LogPosition, Micros } from "../../core/types.js";
+import { type HardState, type Index, type LogPosition, type Micros, NO_POSITION } from "../../core/types.js";
 import { type Clock, type Disk, DiskError, type TimerHandle } from "../ports.js";
 import { asError, OneByOne, perform, runTask, type Task } from "../task.js";
 import { type BatchSlot, batchBytes, encodeBatch, type GroupWrite } from "./batch.js";
@@ -44,7 +44,7 @@ const WRITE_OVERHEAD_BYTES = 256;
 const SCRATCH_STEP_BYTES = 1024 * 1024;
 /** The delay before retrying a write that failed on a full disk. */
 const RETRY_MICROS = 500_000;
-/** How often `recover` checks whether the last writes of its groups have finished. */
+/** How often `recover` and `erase` check whether the last writes of its groups have finished. */
 const POLL_MICROS = 5000;
 /** See `#nextSize`. */
 const FIRST_BYTES = 256 * 1024;
@@ -186,7 +186,7 @@ export class WriteAheadLog {
     const needed = batches.reduce((sum, writes) => sum + batchBytes(writes), 0);
     if (needed > this.#options.segmentBytes && batches.length > 1) yield* this.#beginMultiSegment(batches);
     else yield* this.#beginSegment(needed, batches);
-    for (const [group, { hardState, start, last }] of groups) Object.assign(this.#group(group), { hardState, start, last });
+    for (const [group, bounds] of groups) setBounds(this.#group(group), bounds);
   }
 
   /** Sets aside this many of the oldest segments, which are no longer read. */
@@ -245,19 +245,14 @@ export class WriteAheadLog {
    * `isCancelled`, because it may be waiting for a write that a full disk holds up.
    */
   *recover(groups: readonly number[], isCancelled: () => boolean): Task<ReadonlyMap<number, RecoveredGroup | Error>> {
-    const { clock } = this.#options;
-    const pause = function* (micros: Micros): Task<void> {
-      yield* perform((resume) => clock.setTimer(clock.now() + micros, () => resume(null)));
-      if (isCancelled()) throw new Error("the process was closed");
-    };
     this.#beingRecovered = groups;
     try {
       // A write that was queued before its group left still changes the log, and its ticket must not reach the next handler.
-      while (groups.some((group) => this.#hasWrites(group))) yield* pause(POLL_MICROS);
+      yield* this.#awaitWrites(groups, isCancelled);
       const bounds = new Map(groups.map((group) => [group, finalBounds(this.#group(group))]));
       const active = this.#active === null ? [] : [this.#active];
       const segments = [...this.#full.all, ...active].filter((each) => groups.some((group) => this.#holds(group, each)));
-      const read = yield* readBack(this.#disk, segments, bounds, () => pause(0));
+      const read = yield* readBack(this.#disk, segments, bounds, () => this.#pause(0, isCancelled));
       return new Map(
         Array.from(bounds, ([group, { hardState, start }]): [number, RecoveredGroup | Error] => {
           const entries = read.get(group);
@@ -268,6 +263,33 @@ export class WriteAheadLog {
     } finally {
       this.#beingRecovered = [];
     }
+  }
+
+  /** Durably empties the logs of groups that have left, and keeps their terms and votes. See `recover` for `isCancelled`. */
+  *erase(groups: readonly number[], isCancelled: () => boolean): Task<void> {
+    // A queued write may hold a later term or vote.
+    yield* this.#awaitWrites(groups, isCancelled);
+    for (const group of groups) {
+      const state = this.#group(group);
+      invariant(state.handler === null, "only a closed group is deleted", `group ${group} uses the log`);
+      state.finalCommit = 0;
+      const hardState = { currentTerm: state.hardState.currentTerm, votedFor: state.hardState.votedFor, commitIndex: 0 };
+      this.#queue.push(this.#ownWrite(group, { hardState, logStart: { position: NO_POSITION, keepSuffix: false }, entries: [] }));
+    }
+    this.#pump();
+    yield* this.#awaitWrites(groups, isCancelled);
+    for (const segment of [...this.#full.all, this.#active]) for (const group of groups) segment?.highest.delete(group);
+    this.#purge();
+  }
+
+  *#awaitWrites(groups: readonly number[], isCancelled: () => boolean): Task<void> {
+    while (groups.some((group) => this.#hasWrites(group))) yield* this.#pause(POLL_MICROS, isCancelled);
+  }
+
+  *#pause(micros: Micros, isCancelled: () => boolean): Task<void> {
+    const { clock } = this.#options;
+    yield* perform((resume) => clock.setTimer(clock.now() + micros, () => resume(null)));
+    if (isCancelled()) throw new Error("the process was closed");
   }
 
   /** Permanently removes a group. The next segment header omits it, and its entries no longer keep segments alive. */
@@ -408,7 +430,7 @@ export class WriteAheadLog {
 
   #updateBounds(group: number, batch: GroupWrite["batch"], highest: Map<number, Index>): void {
     const state = this.#group(group);
-    Object.assign(state, boundsAfter(state, batch));
+    setBounds(state, boundsAfter(state, batch));
     const last = batch.entries.at(-1);
     if (last === undefined) return;
     highest.set(group, Math.max(highest.get(group) ?? 0, last.index));
@@ -728,6 +750,14 @@ export class WriteAheadLog {
       () => done(),
     );
   }
+}
+
+/** After a log is erased, its new entries lie below the start that the active segment's header records, and are still needed. */
+function setBounds(state: GroupState, { hardState, start, last }: GroupBounds): void {
+  state.hardState = hardState;
+  state.start = start;
+  state.last = last;
+  state.recordedStart = Math.min(state.recordedStart, start.index);
 }
 
 /** The bounds of a group that has left, with the commit index that closing the log would store. */

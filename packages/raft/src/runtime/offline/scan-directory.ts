@@ -4,10 +4,10 @@ import { DecodeError } from "../../core/bytes.js";
 import type { Configuration } from "../../core/membership/configuration.js";
 import { decodeConfiguration } from "../../core/membership/configuration-codec.js";
 import type { SnapshotMetadata } from "../../core/output.js";
-import type { HardState, Index, LogPosition } from "../../core/types.js";
+import { type HardState, type Index, type LogPosition, NO_POSITION } from "../../core/types.js";
 import { positionIn, positionOf, verifyFile } from "../group/snapshots/snapshot-file.js";
 import { ON_DISK_MARKER } from "../group/snapshots/snapshot-store.js";
-import { readGroupFile } from "../host/lifecycle/group-files.js";
+import { isEmptied, readGroupFile, type StoredTombstone } from "../host/lifecycle/group-files.js";
 import { type Degree, type Finding, worstOf } from "../log/finding.js";
 import { GROUP } from "../log/group-log.js";
 import { foreignOwner, type Owner } from "../log/owner-block.js";
@@ -50,6 +50,8 @@ export interface FoundGroup {
   /** The end of this host's copy. Its index is 0 if the host has no data of the group. */
   readonly last: LogPosition;
   readonly onDisk: boolean;
+  /** True if the group has left this host, which keeps only a tombstone. */
+  readonly isDeleted: boolean;
   /** The severity of the worst problem in the group's own entries and snapshots. */
   readonly verdict: Degree;
 }
@@ -102,13 +104,22 @@ export function* scanDirectory(
   const findings: Finding[] = [];
   const damaged = (place: string, what: string): void => void findings.push({ degree: "damage", place, what });
   const identity = yield* inspectIdentity(disk, damaged);
-  const names = yield* groupNames(disk, damaged);
+  const { names, tombstones } = yield* scanGroupFiles(disk, damaged);
   const group = name === undefined ? GROUP : [...names.keys()].findLast((id) => names.get(id) === name);
   if (group === undefined)
     throw refusalOf(
       "group",
       name,
       `is ${JSON.stringify(name)}, but ${disk.location} has no such group: list its groups with quorate log verify, or use the directory of one of the group's members`,
+    );
+  if (isEmptied(tombstones.get(group)))
+    throw refusalOf(
+      "group",
+      name,
+      `is ${JSON.stringify(name)}, but that group has left the host of ${disk.location}, which has deleted its copy: use the directory of one of the group's members, which were then ${tombstones
+        .get(group)
+        ?.configuration.members.map((member) => member.name)
+        .join(", ")}`,
     );
   const scanned = yield* scanLog(disk, identity, keeps, group);
   const { log, logOf, segments, owner, otherGroups } = scanned;
@@ -120,11 +131,16 @@ export function* scanDirectory(
   const contents = yield* scanGroup(disk, owner, group, log, findings);
   const groups: FoundGroup[] = [];
   for (const [id, each] of group === GROUP ? names : []) {
+    // What an interrupted deletion has left is never read again.
+    if (isEmptied(tombstones.get(id))) {
+      groups.push({ name: each, id, last: NO_POSITION, onDisk: false, isDeleted: true, verdict: worstOf([]) });
+      continue;
+    }
     const own = [...logOf(id).findings()];
     const { last, snapshots, onDisk } = yield* scanGroup(disk, owner, id, logOf(id), own);
     const newest = newestIntact(snapshots);
     const end = newest !== null && newest.lastIncludedIndex > last.index ? positionOf(newest) : last;
-    groups.push({ name: each, id, last: end, onDisk, verdict: worstOf(own) });
+    groups.push({ name: each, id, last: end, onDisk, isDeleted: false, verdict: worstOf(own) });
     for (const finding of own) findings.push({ ...finding, place: `group ${JSON.stringify(each)}, ${finding.place}` });
   }
   for (const id of otherGroups)
@@ -147,18 +163,21 @@ export function* scanDirectory(
   };
 }
 
-function* groupNames(disk: Disk, damaged: Damaged): Task<ReadonlyMap<number, string>> {
+function* scanGroupFiles(disk: Disk, damaged: Damaged) {
+  const tombstones = new Map<number, StoredTombstone | null>();
   const names = new Map<number, string>();
   for (const id of yield* listGroups(disk)) {
     try {
-      names.set(id, (yield* readGroupFile(disk, id)).record.name);
+      const { record, tombstone } = yield* readGroupFile(disk, id);
+      names.set(id, record.name);
+      tombstones.set(id, tombstone);
     } catch (error) {
       if (error instanceof DiskError) throw error;
       names.set(id, `#${id}`);
       damaged(`${folderOf(id)}.group`, `the group's name cannot be read, so it is listed as "#${id}"`);
     }
   }
-  return names;
+  return { names, tombstones };
 }
 
 /** Checks one group's snapshots against its log. */

@@ -1,6 +1,7 @@
 /** Extracts the state to carry over from an old data directory: its latest intact snapshot and the entries after it. */
 
 import { isSoleVoter } from "../../core/membership/quorum.js";
+import { isBehind } from "../../core/membership/tombstone.js";
 import { type Entry, type Index, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
 import { shown } from "../api/given-options.js";
 import { NUMERIC_OPTIONS } from "../api/options.js";
@@ -84,21 +85,21 @@ export function checkSource(found: ScannedDirectory): void {
   );
 }
 
-/** A host keeps the files of a group that has moved away. If it missed the move, only the group's file shows that. */
-export function* warningOfStaleCopy(
-  disk: Disk,
-  { location, group, owner, configurations }: ScannedDirectory,
-): Task<string | null> {
+/** A former member keeps its files until a leader lets it delete them. Its log may list it if it missed the move, or is returning. */
+export function* warningOfStaleCopy(disk: Disk, found: ScannedDirectory): Task<string | null> {
+  const { location, group, owner, configurations } = found;
   if (group === GROUP) return null;
   const isListed = configurations.at(-1)?.configuration.members.some(({ name }) => name === owner?.name) ?? true;
-  if (isListed && !(yield* isClosed(disk, group))) return null;
+  if (isListed && !(yield* isFormerMember(disk, found))) return null;
   return `${location} belongs to a former member of this group, so its copy lacks everything that was written since the group moved away: back up a current member instead, if there is one`;
 }
 
 /** A damaged file must not prevent a backup. */
-function* isClosed(disk: Disk, group: number): Task<boolean> {
+function* isFormerMember(disk: Disk, found: ScannedDirectory): Task<boolean> {
   try {
-    return (yield* readGroupFile(disk, group)).closedWith !== null;
+    const { closedWith, tombstone } = yield* readGroupFile(disk, found.group);
+    const end = endOf(found) > found.last.index ? baseOf(found) : found.last;
+    return closedWith !== null || (tombstone !== null && isBehind(end, tombstone.last));
   } catch (error) {
     if (error instanceof DiskError) throw error;
     return false;

@@ -81,6 +81,8 @@ export interface Directory {
   refuses(group: number): boolean;
   /** Reads the logs of those of `groups` that are closed, in one pass. `addGroup` then reports any that cannot be read. */
   readLogs(groups: readonly number[], isCancelled: () => boolean): Task<void>;
+  /** Durably empties the logs of groups that are not running. Their terms and votes stay, and so do their request IDs. */
+  eraseLogs(groups: readonly number[], isCancelled: () => boolean): Task<void>;
   /** Adds a group that is not running. Fails if its log is not in memory, or does not fit its snapshots and its state machine. */
   addGroup(group: StoredGroup, done: (error: Error | null) => void): void;
   /** Frees the memory of a group whose storage has been closed. Its next core numbers its requests from `nextRequestId`. */
@@ -323,10 +325,11 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
     },
     refuses: (group) => refusals.has(group),
     readLogs: (wanted, isCancelled) => readLogs(opened, wanted, isCancelled),
+    eraseLogs: (wanted, isCancelled) => eraseLogs(opened, wanted, isCancelled),
     addGroup: (group, done) => runTask(() => addGroup(opened, group), done),
     closeGroup(group, nextRequestId) {
       groups.delete(group);
-      nextRequestIds.set(group, nextRequestId);
+      nextRequestIds.set(group, Math.max(nextRequestId, nextRequestIds.get(group) ?? 0));
     },
     setRecovered(group, written) {
       recovered.set(group, written);
@@ -355,6 +358,14 @@ function* readLogs({ log, recovered, unread }: Opened, wanted: readonly number[]
       unread.delete(group);
     }
   }
+}
+
+function* eraseLogs(opened: Opened, wanted: readonly number[], isCancelled: () => boolean): Task<void> {
+  for (const group of wanted) {
+    for (const known of [opened.groups, opened.refusals, opened.recovered]) known.delete(group);
+    opened.unread.set(group, null);
+  }
+  yield* opened.log.erase(wanted, isCancelled);
 }
 
 function* addGroup({ groups, refusals, recovered, unread, findGroup }: Opened, group: StoredGroup): Task<void> {
@@ -395,12 +406,14 @@ function checkGroup(
 
 /** Only durable log entries are applied, but a received snapshot may be newer than the log and reach the state machine first. */
 function aheadOfLog(
-  { newest, checkpoint }: FoundGroup,
+  { group, newest, checkpoint }: FoundGroup,
   recovered: RecoveredGroup | undefined,
 ): { readonly inMachine: Index; readonly logEnd: Index } | null {
   const inFile = newest?.lastIncludedIndex ?? 0;
   const inMachine = checkpoint?.metadata.lastIncludedIndex ?? 0;
   const logEnd = (recovered?.start.index ?? 0) + (recovered?.entries.length ?? 0);
+  // A former member has deleted its log, and its state machine has kept its storage. That is as good as a snapshot.
+  if (logEnd === 0 && inMachine <= (group.tombstone?.last.index ?? 0)) return null;
   return inMachine > Math.max(logEnd, inFile) ? { inMachine, logEnd } : null;
 }
 

@@ -1,5 +1,6 @@
 /** The contents of the notes that runtimes exchange. payload.ts encodes them. */
-import type { Index, MemberId, Micros, Term } from "../../core/types.js";
+import type { Configuration } from "../../core/membership/configuration.js";
+import type { Index, LogPosition, MemberId, Micros, Term } from "../../core/types.js";
 
 /** An initial member that this node has heard of, with its incarnation. */
 export interface FounderRecord {
@@ -127,12 +128,57 @@ export interface PlacementNote {
 /** Asks a host that is about to be removed to report not ready, or responds that it no longer gets calls. */
 export type FarewellNote = { readonly kind: "leave" } | { readonly kind: "idle" };
 
+/** What a former member keeps of a group: a leader's committed configuration that excludes it, and the end of that leader's log. */
+export interface Tombstone {
+  readonly configuration: Configuration;
+  readonly last: LogPosition;
+}
+
+/** A host asks the leaders of these groups whether it may delete its data (host/lifecycle/exclusions.ts). Only a yes is sent. */
+export type ExclusionNote =
+  | { readonly kind: "exclusionQuery"; readonly requestId: number; readonly groups: readonly number[] }
+  | { readonly kind: "excluded"; readonly requestId: number; readonly subject: number; readonly tombstone: Tombstone };
+
+export const REBUILD_STEPS = ["check", "remove", "addVoter", "addLearner"] as const;
+export type RebuildStep = (typeof REBUILD_STEPS)[number];
+
+/** Asks a group's leader, and the host `member`, for one step of rebuilding that host's replica (host/rebuilding). */
+export interface RebuildQuery {
+  readonly kind: "rebuildQuery";
+  readonly requestId: number;
+  readonly subject: number;
+  readonly member: MemberId;
+  readonly step: RebuildStep;
+}
+
+/** A step that is `busy` will end by itself. One that is `blocked` may, and one that is `refused` will not. */
+export const REBUILD_STATES = ["done", "busy", "blocked", "refused"] as const;
+
+export interface RebuildStatus {
+  readonly is: (typeof REBUILD_STATES)[number];
+  /** Why the step is not done. */
+  readonly reason: string;
+  /** Only in the leader's response to a check. */
+  readonly isLearner: boolean;
+}
+
+export interface RebuildResponse {
+  readonly kind: "rebuildResponse";
+  readonly requestId: number;
+  readonly party: "leader" | "replica";
+  readonly status: RebuildStatus;
+}
+
+export type RebuildNote = RebuildQuery | RebuildResponse;
+
 /** The notes that only hosts exchange. */
 export type HostNote =
   | SurveyNote
   | PlacementNote
   | { readonly kind: "groupsStopped"; readonly reports: readonly StopReport[] }
   | FarewellNote
+  | ExclusionNote
+  | RebuildNote
   /** The sender's directory is marked against release 0.13.0 (host/format-gate.ts). */
   | { readonly kind: "marked" }
   /** The sender will never again serve a group that was removed at or before this index of the group list. */

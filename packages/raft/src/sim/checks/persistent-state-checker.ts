@@ -3,9 +3,10 @@
  * verifies that the node's disk still backs them after a restart. This catches durability bugs even when they happen to cause no
  * visible harm.
  */
+import { isBehind } from "../../core/membership/tombstone.js";
 import type { Message } from "../../core/message.js";
 import type { Raft } from "../../core/raft.js";
-import type { Index, Term } from "../../core/types.js";
+import type { Index, LogPosition, Term } from "../../core/types.js";
 import type { NodeEvent } from "../../runtime/index.js";
 import { memberName } from "../../runtime/member-id.js";
 
@@ -76,9 +77,9 @@ export class PersistentStateChecker {
       if (votedFor !== vote.candidate)
         this.#complain(`${name} voted for ${vote.candidate} in term ${vote.term}, but restarts with a vote for ${votedFor}`);
     }
-    // The node knows that it has lost entries, and the Leader Completeness check covers those. Its term and vote must still be
-    // intact.
-    if (raft.recovering !== null) {
+    // The node knows that it has lost or deleted entries, and the Leader Completeness check covers those. Its term and vote must
+    // still be intact.
+    if (raft.recovering !== null || hasDeleted(raft, acknowledged)) {
       this.#of(name).acknowledged = { index: raft.lastLogIndex, term: raft.lastLogTerm };
       return;
     }
@@ -128,4 +129,9 @@ export class PersistentStateChecker {
     const term = raft.termAt(index);
     if (term !== null) state.acknowledged = { index, term };
   }
+}
+
+/** Whether a former member starts without entries, and with a tombstone that covers what it has acknowledged. */
+function hasDeleted({ tombstone, logStart, lastLogIndex }: Raft, acknowledged: LogPosition): boolean {
+  return tombstone !== null && lastLogIndex === logStart.index && !isBehind(tombstone, acknowledged);
 }

@@ -9,6 +9,7 @@ import { refuse } from "./rules.js";
 import { checkCommitted } from "./snapshot.js";
 import { type Cluster, createServer, type Server, serverOf, show, termState } from "./state.js";
 import { TermLog } from "./term-log.js";
+import { checkTombstone, hasDeletedLog } from "./tombstone.js";
 import type { PersistRecord, StartRecord, StopRecord, TracedEvent, TraceEntry } from "./trace.js";
 
 // ---- Batches ----
@@ -119,11 +120,12 @@ export function start(cluster: Cluster, record: StartRecord): void {
   const server = serverOf(cluster, record.node);
   if (server.up) refuse("onlyWhileRunning", `${record.node} starts, but is already running`);
   const log = logOf(cluster, record);
+  checkTombstone(cluster, server, record);
   if (server.hasStarted) {
     checkHardState(cluster, server, record);
     checkLog(cluster, server, record, log);
     const hasReportedRecovered = server.batches.some(({ recovering }) => !recovering);
-    if (server.diskRecovering && !hasReportedRecovered && record.recovering !== true)
+    if (server.diskRecovering && !hasReportedRecovered && record.recovering !== true && !hasDeletedLog(server, record))
       refuse("restartKeeps", `${record.node} restarts without a repair, but its log was not repaired`);
   } else checkFresh(cluster, record);
   restoreServer(cluster, record, log, server);
@@ -201,14 +203,15 @@ function checkHardState(cluster: Cluster, server: Server, record: StartRecord): 
 }
 
 /** Durable entries must survive, unless a snapshot covers them. A snapshot that conflicts with the log discards the whole log. */
-function checkLog(cluster: Cluster, server: Server, { snapshot, logStart, recovering }: StartRecord, log: TermLog): void {
+function checkLog(cluster: Cluster, server: Server, record: StartRecord, log: TermLog): void {
+  const { snapshot, logStart, recovering } = record;
   const end = { index: snapshot.lastIncludedIndex, term: snapshot.lastIncludedTerm };
   checkCommitted(cluster, logStart, `${server.id} starts with a log after ${show(logStart)}`);
   checkCommitted(cluster, end, `${server.id} starts with a snapshot`);
   if (end.index > 0) checkSnapshotConfiguration(configurationAt(cluster.configurations, end.index), snapshot, server.id);
   const { durableIndex } = server;
   // The server knows that its disk has lost something.
-  if (durableIndex <= end.index || recovering === true) return;
+  if (durableIndex <= end.index || recovering === true || hasDeletedLog(server, record)) return;
   if (end.index >= server.log.start.index && server.log.termAt(end.index) !== end.term) return;
   const durableTerm = server.log.termAt(durableIndex);
   if (durableTerm !== null && log.termAt(durableIndex) !== durableTerm)
@@ -244,6 +247,7 @@ function restoreServer(cluster: Cluster, record: StartRecord, log: TermLog, befo
     submittedIndex: log.lastIndex,
     repair: record.recovering === true ? beginRepair(before, currentTerm) : null,
     diskRecovering: record.recovering === true,
+    tombstone: record.tombstone ?? null,
   };
   cluster.servers.set(record.node, server);
   addConfiguration(cluster, server, { index: snapshot.configurationIndex, configuration: snapshot.configuration });

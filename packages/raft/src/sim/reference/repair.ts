@@ -8,6 +8,7 @@ import { isQuorum } from "./quorum.js";
 import { refuse } from "./rules.js";
 import { type Cluster, configurationOf, currentLeadershipOf, type MessageCheck, type Server, show } from "./state.js";
 import type { TermLog } from "./term-log.js";
+import { checkCaughtUp } from "./tombstone.js";
 import type { TracedEvent } from "./trace.js";
 
 /** What was durable on a server's disk when a process ended. Some of it was lost later. */
@@ -34,9 +35,10 @@ export function beginRepair(server: Server, termAtRestart: Term): Repair {
   return { earlierLogs, termAtRestart, missingOn: new Map(), leaderLastIndexes: new Map() };
 }
 
-/** A server that is being repaired takes no part in elections. */
+/** A server that is being repaired, or has yet to get back what it deleted, takes no part in elections. */
 export function checkNotRecovering(server: Server, action: string): void {
   if (server.repair !== null) refuse("recoveringIsSilent", `${server.id} ${action}, although part of its log is lost`);
+  checkCaughtUp(server, action);
 }
 
 /** The server's own earlier log, if that extends what is left. Null if the entries must come from elsewhere. */
@@ -130,6 +132,7 @@ export const sendEntryStatusResponse: MessageCheck<"EntryStatusResponse"> = (clu
   const hasIt = index > log.start.index && log.termAt(index) === entryTerm;
   if (status === "dontHave" && (server.repair !== null || index <= log.start.index || (hadIt && hasIt)))
     refuse("entryStatus", `${id} reports that it does not have ${entryIdOf(message)}, but may have had it`);
+  if (status === "dontHave") checkCaughtUp(server, `reports that it does not have ${entryIdOf(message)}`);
 };
 
 export const receiveEntryStatusResponse: MessageCheck<"EntryStatusResponse"> = (_cluster, server, from, message) => {

@@ -40,6 +40,11 @@ export const RULES = {
   repairByLeader:
     "a server is repaired once it has stored the leader's log up to where that log ended when the server asked (Raft 5.4)",
   repairKeeps: "a repaired server has every committed entry that was durable there (Raft 5.4, figure 3)",
+  // ---- Former members ----
+  tombstoneCovers:
+    "a server deletes its log only if a leader whose log is at least as up to date has committed its removal (dissertation 3.8, 4.1)",
+  tombstoneIsSilent:
+    "a server that has deleted its log takes no part in elections or repairs until it has caught up with that leader (Raft 5.4.1)",
   // ---- Replication ----
   leaderAppendOnly: "a leader only appends to its log, and only entries of its own term (Raft 5.3, figure 3)",
   logMatching: "index and term identify one entry and everything before it (Raft 5.3, figure 3)",

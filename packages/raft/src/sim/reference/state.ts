@@ -143,6 +143,8 @@ export interface Server {
   diskRecovering: boolean;
   /** A completed repair that is not durable yet, and that a crash may undo. */
   repaired: Repair | null;
+  /** Set if it has deleted its log as a former member. */
+  tombstone: LogPosition | null;
   /** Whether it had each requested entry, by requester/requestId. */
   readonly hadRequestedEntry: Map<string, boolean>;
   /** The highest entry of each term that was ever durable here. */
@@ -234,6 +236,7 @@ export function createServer(id: MemberId): Server {
     repair: null,
     diskRecovering: false,
     repaired: null,
+    tombstone: null,
     hadRequestedEntry: new Map(),
     everDurable: new Map(),
     highestSeenTerm: 0,

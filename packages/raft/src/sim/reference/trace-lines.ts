@@ -204,7 +204,14 @@ export const MESSAGES: { readonly [Type in TraceMessage["type"]]: Checks<Extract
 const message: Check = (value) => validateUnion(value, MESSAGES);
 
 const RECORDS: { readonly [Type in TraceRecord["type"]]: Checks<Extract<TraceRecord, { readonly type: Type }>> } = {
-  start: { node: text, ...hardState, snapshot: object(snapshot), logStart: object(position), entries: listOf(entry) },
+  start: {
+    node: text,
+    ...hardState,
+    snapshot: object(snapshot),
+    logStart: object(position),
+    entries: listOf(entry),
+    tombstone: optional(object(position)),
+  },
   stop: { node: text, forGood: optional(flag) },
   send: { node: text, to: text, message },
   receive: { node: text, from: text, message },

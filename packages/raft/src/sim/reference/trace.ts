@@ -68,6 +68,8 @@ export interface StartRecord extends HardState {
   readonly snapshot: TraceSnapshot;
   readonly logStart: LogPosition;
   readonly entries: readonly TraceEntry[];
+  /** Set if the server once deleted its log as a former member: the end of the log of the leader that allowed it. */
+  readonly tombstone?: LogPosition;
 }
 
 /** A node's process crashes, is killed or is closed. State that was not durable is lost. */

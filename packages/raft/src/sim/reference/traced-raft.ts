@@ -133,6 +133,7 @@ export class TracedRaft extends Raft {
       logStart,
       entries: entries.filter((entry) => entry !== null).map(traceEntry),
       ...(recovering === null ? {} : { recovering: true }),
+      ...(start.tombstone == null ? {} : { tombstone: start.tombstone }),
     });
   }
 

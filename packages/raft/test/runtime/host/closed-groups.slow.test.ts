@@ -1,7 +1,8 @@
-/** With placement, a former member closes the group, and comes back with everything that it has promised. */
+/** A former member closes the group. Until it may delete its data, it comes back with everything that it has promised. */
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { createHostApi } from "../../../src/runtime/facade/raft-host.js";
 import { submitChange, submitProposal, submitRead } from "../../../src/runtime/group/requests.js";
+import { FormatGate } from "../../../src/runtime/host/format-gate.js";
 import type { Survey } from "../../../src/runtime/host/locating/group-surveys.js";
 import type { GroupLocation } from "../../../src/runtime/host/locating/location.js";
 import type { RaftError } from "../../../src/runtime/index.js";
@@ -32,7 +33,8 @@ describe("a former member closes the group", () => {
     expect([world.isOpen("a"), world.warnings("a")]).toEqual([false, ""]);
   });
 
-  test("only with placement", () => {
+  test("only with placement while a host may run release 0.13.0", () => {
+    vi.spyOn(FormatGate.prototype, "tick").mockReturnValue();
     const world = new PlacedWorld("ab", null, false);
     world.fillAndMove("a", "b");
     world.run(30_000);

@@ -2,6 +2,8 @@
 import { vi } from "vitest";
 import type { Message } from "../../../src/core/index.js";
 import { placementOf } from "../../../src/runtime/host/host-view.js";
+import { Exclusions } from "../../../src/runtime/host/lifecycle/exclusions.js";
+import type { StoredTombstone } from "../../../src/runtime/host/lifecycle/group-files.js";
 import { Mover } from "../../../src/runtime/host/placement/mover.js";
 import { Placer } from "../../../src/runtime/host/placement/placer.js";
 import { encodeMessage } from "../../../src/runtime/wire/messages.js";
@@ -12,7 +14,7 @@ export const KINDS = [
   ["in memory", null],
   ["on disk", (_group: string, id: number) => `${id}`],
 ] as const;
-type PathOf = (typeof KINDS)[number][1];
+export type PathOf = ((group: string, id: number) => string) | null;
 
 /** About one segment for each write. */
 export const LARGE = 50_000;
@@ -22,7 +24,7 @@ export const MARKED = 0x7a6b5c4d;
 export const OLD_HEARTBEAT: Message = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false };
 
 /** Placement is recorded, but the test chooses and moves the voters, in ways that the cluster would refuse or undo. */
-export class PlacedWorld extends RecoveryWorld {
+export class MovingWorld extends RecoveryWorld {
   constructor(names: string, pathOf: PathOf = null, isPlaced = true) {
     vi.spyOn(Mover.prototype, "tick").mockReturnValue();
     vi.spyOn(Placer.prototype, "isOn", "get").mockReturnValue(false);
@@ -46,6 +48,14 @@ export class PlacedWorld extends RecoveryWorld {
   awaitClosed(names: string): void {
     this.until(`${names} have closed the group`, () => names.split("").every((name) => !this.isOpen(name)));
     this.run(500);
+  }
+
+  isDeleted(name: string): boolean {
+    return (this.at(name).host.find("g")?.node.tombstone as StoredTombstone | null)?.data === "deleted";
+  }
+
+  awaitDeleted(names: string): void {
+    this.until(`${names} have deleted the group`, () => names.split("").every((name) => this.isDeleted(name)), 60_000);
   }
 
   send(from: string, to: string, message: Message): void {
@@ -74,6 +84,14 @@ export class PlacedWorld extends RecoveryWorld {
 
   filesOf(name: string, pattern: RegExp): readonly string[] {
     return this.at(name).virtualDisk.paths.filter((path) => pattern.test(path));
+  }
+}
+
+/** Former members keep their data, as they do while the group has no leader, or a host runs release 0.13.0. */
+export class PlacedWorld extends MovingWorld {
+  constructor(...settings: ConstructorParameters<typeof MovingWorld>) {
+    vi.spyOn(Exclusions.prototype, "tick").mockReturnValue();
+    super(...settings);
   }
 }
 

@@ -13,20 +13,26 @@ export const upTo = (count: number): number[] => Array.from({ length: count }, (
 
 export const CHANGE = { expectedIndex: null, timeoutMs: 20_000, onProgress: null, untilCommitted: false };
 
-export function ledgerOn(disk: StateMachineDisk): Ledger {
+export function ledgerOn(disk: StateMachineDisk, canDestroy = false): Ledger {
   const ledger = new Ledger();
   const state = {
     chunks: () => ledger.snapshot(),
     fill: ([chunk = new Uint8Array(0)]: readonly Uint8Array[]) => ledger.restore(chunk),
     beginRestore: () => undefined,
   };
-  return Object.assign(ledger, { durable: storageOn(disk, state, { later: (_delay, body) => body(), syncMicros: 0 }) });
+  const storage = storageOn(disk, state, { later: (_delay, body) => body(), syncMicros: 0 });
+  const destroy = (done: (error: null) => void): void => {
+    disk.wipe();
+    done(null);
+  };
+  return Object.assign(ledger, { durable: canDestroy ? { ...storage, destroy } : storage });
 }
 
 export class RecoveryWorld extends VirtualHosts {
-  readonly #databases: Map<string, StateMachineDisk>;
+  /** By host and path, such as `a/3`. */
+  readonly databases: Map<string, StateMachineDisk>;
 
-  /** `pathOf` gives the path of a group's database. Without it, the state is in memory. */
+  /** `pathOf` gives the path of a group's database. Without it, the state is in memory. One under `disposable/` has `destroy`. */
   constructor(
     names: string,
     pathOf: ((group: string, id: number) => string) | null = null,
@@ -37,13 +43,13 @@ export class RecoveryWorld extends VirtualHosts {
     const open = (path: string): Ledger => {
       const disk = databases.get(path) ?? new StateMachineDisk();
       databases.set(path, disk);
-      return ledgerOn(disk);
+      return ledgerOn(disk, path.includes("/disposable/"));
     };
     super(names.split(""), {
       options: { snapshotLogEntries: 5, trailingEntries: 0, leases, ...options },
       each: (host) => (pathOf === null ? {} : { stateMachine: (group, id) => open(`${host}/${pathOf(group, id)}`) }),
     });
-    this.#databases = databases;
+    this.databases = databases;
   }
 
   finish<T>(task: Task<T>): T {
@@ -72,7 +78,7 @@ export class RecoveryWorld extends VirtualHosts {
     this.until("the next step", () => isDone || disk.operations >= limit);
     const random = new SeededRandom(operations, seed);
     this.losePower(name, random);
-    for (const [path, database] of this.#databases) if (path.startsWith(`${name}/`)) database.losePower(random);
+    for (const [path, database] of this.databases) if (path.startsWith(`${name}/`)) database.losePower(random);
     const wasInterrupted = !isDone;
     this.restart(name);
     return wasInterrupted;

@@ -55,8 +55,8 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
     {
       id: "CG07",
       title: "a reopened group repeats the IDs of its reads",
-      find: "Math.max(started.driver.newRequestId(), reads.takeNumber())",
-      replace: "started.driver.newRequestId()",
+      find: "Math.max(running.driver.newRequestId(), reads.takeNumber())",
+      replace: "running.driver.newRequestId()",
       caughtBy: { file: CLOSED, test: "uses fresh request IDs" },
     },
   ]),
@@ -93,8 +93,8 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
     },
     {
       id: "CG14",
-      title: "a host closes groups without placement",
-      find: "isPlaced ? this.#review() : new Map<Group, Micros>()",
+      title: "a host closes groups without placement before its directory is marked",
+      find: "mayClose ? this.#review() : new Map<Group, Micros>()",
       replace: "this.#review()",
       caughtBy: { file: CLOSED, test: "only with placement" },
     },
@@ -103,9 +103,9 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
     {
       id: "CG15",
       title: "a group that was reopened still counts as closed after a restart",
-      find: "yield* replaceGroupFile(disk, { record, closedWith: null });",
+      find: "yield* replaceGroupFile(disk, { record, closedWith: null, tombstone });",
       replace:
-        "yield* replaceGroupFile(disk, { record, closedWith: yield* (function* () { try { return (yield* readGroupFile(disk, record.group)).closedWith; } catch { return null; } })() });",
+        "yield* replaceGroupFile(disk, { record, tombstone, closedWith: yield* (function* () { try { return (yield* readGroupFile(disk, record.group)).closedWith; } catch { return null; } })() });",
       caughtBy: { file: CLOSED, test: "any step of being added again" },
     },
   ]),

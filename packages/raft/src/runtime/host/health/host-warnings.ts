@@ -4,6 +4,7 @@ import { memberName } from "../../member-id.js";
 import { type Timer, Timers } from "../../timers.js";
 import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf, listOf, placementOf } from "../host-view.js";
 import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "../lifecycle/descriptor-reserve.js";
+import { failedReplicasOf } from "./failed-replicas.js";
 
 export class HostWarnings {
   readonly #host: HostView;
@@ -21,7 +22,7 @@ export class HostWarnings {
   /** The current warnings for a group's status. Group 0 reports those of all groups. */
   of(subject: Group): readonly string[] {
     const { root } = this.#host;
-    const ofHost = subject === root ? [this.#lackOfDescriptors()] : [];
+    const ofHost = subject === root ? [this.#lackOfDescriptors(), this.#failedReplicas()] : [];
     return [this.#formerHostsIn(subject), this.#unfinishedRestoresIn(subject), ...ofHost].filter((warning) => warning !== null);
   }
 
@@ -45,7 +46,7 @@ export class HostWarnings {
     const [kind, remedy] =
       this.#host.closedReportOf(group) !== null
         ? ["closed", "check the disk and restart this host, which then repairs its log"]
-        : ["stopped", "fix the group's state machine and restart this host, or call host.removeGroup"];
+        : ["stopped", "fix the group's state machine and restart this host, or call host.rebuildReplica or host.removeGroup"];
     root.warning(
       `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the ${kind} group "${name}" cannot be read (${why}): ${remedy}`,
     );
@@ -74,6 +75,12 @@ export class HostWarnings {
   #lackOfDescriptors(): string | null {
     const waiting = groupsLackingDescriptors(this.#host);
     return waiting.length === 0 ? null : cannotStartText(waiting, LACKS_DESCRIPTORS);
+  }
+
+  #failedReplicas(): string | null {
+    const failed = failedReplicasOf(this.#host).filter(({ failure }) => failure !== LACKS_DESCRIPTORS);
+    if (failed.length === 0) return null;
+    return `this host has a failed replica of ${groupsText(failed.map(({ name }) => name))}: fix the cause and restart this host, or use host.rebuildReplica`;
   }
 
   #unfinishedRestoresIn(subject: Group): string | null {

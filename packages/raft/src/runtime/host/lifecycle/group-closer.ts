@@ -1,10 +1,11 @@
 /**
- * Closes the groups that have moved away from this host, so that a move frees memory. It does so only in a cluster that places its
- * groups, and so has marked the directory against the earlier releases, which cannot read the file of a closed group.
+ * Closes the groups that have moved away from this host, so that a move frees memory. Closing must be reversible, because this host
+ * decides alone. exclusions.ts then asks the group's leader whether the data may be deleted. Until the directory is marked against
+ * release 0.13.0, groups are closed only with placement, as in that release, and nothing is deleted.
  *
  * 1. A group is closed once a committed configuration excludes this host, and no leader has contacted it for ten election timeouts.
- * 2. Nothing is deleted. The snapshots stay in the group's folder, and the term, the vote and the entries stay in the shared log,
- *    which carries them forward (log/carry-forward.ts). Initial members that came back empty could elect a second leader.
+ * 2. Closing deletes nothing. The snapshots stay in the group's folder, and the term, the vote and the entries stay in the shared
+ *    log, which carries them forward (log/carry-forward.ts).
  * 3. A leader's message or a request for a vote reopens the group (reconcile-rules.ts, reopenings.ts), so a group that needs this host
  *    after all gets it back. To Raft, that is a restart.
  * 4. After closing a group, the host marks its file as closed, and stores the last known voters there, so that it stays closed across a
@@ -54,10 +55,11 @@ export class GroupCloser<Machine extends StateMachine> {
 
   /** Called once per heartbeat interval. Groups that are waiting to start get their turn between two batches. */
   tick(): void {
-    const { root, clock, local, starter, isStopped } = this.#parts;
+    const { root, clock, local, starter, directory, isStopped } = this.#parts;
     if (this.#isClosing || clock.now() < this.#nextReviewAt || isStopped()) return;
     const isPlaced = placementOf(root) !== null;
-    this.#silentSince = isPlaced ? this.#review() : new Map<Group, Micros>();
+    const mayClose = isPlaced || directory()?.hasDepartureFormats === true;
+    this.#silentSince = mayClose ? this.#review() : new Map<Group, Micros>();
     const due = [...this.#silentSince.keys()].filter((node) => this.#isDue(node));
     if (due.length <= MAX_BATCH) this.#nextReviewAt = clock.now() + electionTimeouts(root, 1);
     const batch = due.slice(0, MAX_BATCH).flatMap(({ number }) => local.get(number) ?? []);
@@ -87,7 +89,7 @@ export class GroupCloser<Machine extends StateMachine> {
   #isExcluded(node: Group): boolean {
     const raft = node.running?.raft;
     if (raft === undefined || this.#parts.census.restoring.has(node)) return false;
-    return raft.isDismissed || !raft.reachable.some(({ id }) => id === raft.id);
+    return raft.isDismissed || raft.isBehindTombstone || !raft.reachable.some(({ id }) => id === raft.id);
   }
 
   #isDue(node: Group): boolean {
@@ -108,11 +110,12 @@ export class GroupCloser<Machine extends StateMachine> {
       const { node, record } = hosted;
       if (isStopped() || !this.#isDue(node)) continue;
       const closedWith = { ...reportOf(node), isRunning: false };
+      const tombstone = local.tombstones.get(record.group) ?? null;
       this.#silentSince.delete(node);
       phases.enter(record.group, { is: "closed", report: closedWith });
       const nextRequestId = yield* call<number>((done) => local.unload(hosted, (next) => done(null, next)));
       directory()?.closeGroup(record.group, nextRequestId);
-      files.push({ record, closedWith });
+      files.push({ record, closedWith, tombstone });
     }
     // A group that is reopened or removed meanwhile waits for this batch, and then replaces or removes its file.
     if (files.length > 0 && !isStopped()) yield* markClosed(disk, files);

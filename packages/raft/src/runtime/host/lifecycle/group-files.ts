@@ -6,8 +6,9 @@
  * (removal-markers.ts). Startup therefore knows every group whose votes are in the log, without asking any peer.
  *
  * File: magic u32, format u16, length u32, crc32c u32, then name text, configuration blob. Format 2 marks a group that is closed
- * (group-closer.ts), and continues with its report: lastIndex u64, lastTerm u64, and the two lists of voters. Every start of a group
- * first rewrites its file in format 1, so a group that may have run again is never taken for closed.
+ * (group-closer.ts), and continues with its report: lastIndex u64, lastTerm u64, and the two lists of voters. Format 3 is for a group
+ * that has a tombstone (group-eraser.ts), and continues with the tombstone, the state of the data u8, and an optional report. Every start
+ * of a group first rewrites its file without a report, so a group that may have run again is never taken for closed.
  */
 
 import { ByteReader, type ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
@@ -23,9 +24,10 @@ import { writeSynced } from "../../log/replace-file.js";
 import type { Disk } from "../../ports.js";
 import { folderOf, GROUPS_FOLDER, groupsIn } from "../../process/group-folders.js";
 import { perform, type Task, together } from "../../task.js";
-import { type Field, listOf, struct, text, u64 } from "../../wire/fields.js";
+import { type Field, listOf, oneOf, optional, struct, text, u64 } from "../../wire/fields.js";
 import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
-import type { GroupReport } from "../../wire/notes.js";
+import type { GroupReport, Tombstone } from "../../wire/notes.js";
+import { TOMBSTONE } from "../../wire/payload.js";
 
 export interface GroupRecord {
   /** The number of the group, which is never reused. */
@@ -52,6 +54,7 @@ export function readGroup(reader: ByteReader, group: number, decode = decodeConf
 const MAGIC = 0x50555247;
 const FORMAT = 1;
 const FORMAT_CLOSED = 2;
+const FORMAT_TOMBSTONE = 3;
 
 const VOTERS = listOf(text(MAX_MEMBER_ID_BYTES), 64, "voters");
 const REPORT: Field<Omit<GroupReport, "group" | "isRunning">> = struct({
@@ -61,10 +64,24 @@ const REPORT: Field<Omit<GroupReport, "group" | "isRunning">> = struct({
   votersOutgoing: VOTERS,
 });
 
+/** What the directory holds of a group with a tombstone: data that is being deleted, none, or what it has received since its return. */
+const DATA_STATES = ["obsolete", "deleted", "new"] as const;
+
+/** It stays until the group is removed, or a later one replaces it. */
+export interface StoredTombstone extends Tombstone {
+  readonly data: (typeof DATA_STATES)[number];
+}
+
+/** Whether nothing may be read of the group but its file, its term and its vote. */
+export function isEmptied(tombstone: StoredTombstone | null | undefined): boolean {
+  return tombstone != null && tombstone.data !== "new";
+}
+
 export interface GroupFile {
   readonly record: GroupRecord;
   /** What this host knew of the group when it closed it. Null if the group is not closed. */
   readonly closedWith: GroupReport | null;
+  readonly tombstone: StoredTombstone | null;
 }
 
 export const groupFileOf = (group: number): string => `${folderOf(group)}.group`;
@@ -99,20 +116,21 @@ export function* readGroupFile(disk: Disk, group: number): Task<GroupFile> {
   const decoded = decoding(() => {
     const reader = new ByteReader(bytes);
     const [magic, format, length] = [reader.u32(), reader.u16(), reader.u32()];
-    if (magic !== MAGIC || (format !== FORMAT && format !== FORMAT_CLOSED) || length !== bytes.length - PREFIX_BYTES) return null;
+    if (magic !== MAGIC || format < FORMAT || format > FORMAT_TOMBSTONE || length !== bytes.length - PREFIX_BYTES) return null;
     if (reader.u32() !== crc32c(bytes, PREFIX_BYTES, bytes.length)) return null;
     const record = readGroup(reader, group);
-    const closedWith = format === FORMAT_CLOSED ? { group, isRunning: false, ...REPORT.read(reader) } : null;
+    const tombstone = format === FORMAT_TOMBSTONE ? { ...TOMBSTONE.read(reader), data: oneOf(DATA_STATES).read(reader) } : null;
+    const report = format === FORMAT ? null : (tombstone === null ? REPORT : optional(REPORT)).read(reader);
     reader.end();
-    return { record, closedWith };
+    return { record, closedWith: report === null ? null : { group, isRunning: false, ...report }, tombstone };
   });
   if (decoded.ok && decoded.value !== null) return decoded.value;
   throw new Error(`${disk.location}/${path} is damaged: the group that these votes belong to is unknown. ${REMEDY}`);
 }
 
 /** Durable when it returns, with the folders for the groups' snapshots. */
-export function* writeGroupFiles(disk: Disk, records: readonly GroupRecord[]): Task<void> {
-  yield* together(records.map((record) => () => writeGroupFile(disk, record)));
+export function* writeGroupFiles(disk: Disk, files: readonly Omit<GroupFile, "closedWith">[]): Task<void> {
+  yield* together(files.map((file) => () => writeGroupFile(disk, file)));
   yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
   yield* perform((done) => disk.syncDirectory("", done));
 }
@@ -123,17 +141,22 @@ export function* markClosed(disk: Disk, files: readonly GroupFile[]): Task<void>
   yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
 }
 
-function* writeGroupFile(disk: Disk, record: GroupRecord): Task<void> {
+function* writeGroupFile(disk: Disk, { record, tombstone }: Omit<GroupFile, "closedWith">): Task<void> {
   const folder = folderOf(record.group);
   yield* perform((done) => disk.makeDirectory(`${folder}/snapshots`, done));
   yield* perform((done) => disk.syncDirectory(folder, done));
-  yield* replaceGroupFile(disk, { record, closedWith: null });
+  yield* replaceGroupFile(disk, { record, closedWith: null, tombstone });
 }
 
-function* replaceGroupFile(disk: Disk, { record, closedWith }: GroupFile): Task<void> {
-  const content = encodeChecked(MAGIC, closedWith === null ? FORMAT : FORMAT_CLOSED, (fields) => {
+function* replaceGroupFile(disk: Disk, { record, closedWith, tombstone }: GroupFile): Task<void> {
+  const format = tombstone !== null ? FORMAT_TOMBSTONE : closedWith !== null ? FORMAT_CLOSED : FORMAT;
+  const content = encodeChecked(MAGIC, format, (fields) => {
     writeGroup(fields, record);
-    if (closedWith !== null) REPORT.write(fields, closedWith);
+    if (tombstone !== null) {
+      TOMBSTONE.write(fields, tombstone);
+      oneOf(DATA_STATES).write(fields, tombstone.data);
+      optional(REPORT).write(fields, closedWith);
+    } else if (closedWith !== null) REPORT.write(fields, closedWith);
   });
   const path = groupFileOf(record.group);
   const temporary = `${path}.tmp`;

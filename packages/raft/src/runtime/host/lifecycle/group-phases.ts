@@ -8,9 +8,9 @@
  *                           └────────────────────────────────────────┘
  *
  * The diagram shows the usual paths, and `NEXT_PHASES` has all of them. reconciler.ts moves a group up to `queued`, and
- * group-starter.ts from there to `open`, with descriptor-waitlist.ts for `lacksDescriptors`. group-closer.ts moves it to `closed`, and
- * on its way back it passes through `reopening` just before `open`. A group that is removed from the list returns to `absent` from any
- * phase. Any other transition violates an invariant.
+ * group-starter.ts from there to `open`, with descriptor-waitlist.ts for `lacksDescriptors`. group-closer.ts moves it to `closed`, as
+ * exclusions.ts does for one that has failed. On its way back, it passes through `reopening` just before `open`. A group that is removed
+ * from the list returns to `absent` from any phase. Any other transition violates an invariant.
  *
  * A new phase also needs a look at `onDiskIn` and `hasNode` below, and at the lists of phases in reconciler.ts.
  */
@@ -55,7 +55,7 @@ export type Phase =
   | { readonly is: "reopening"; readonly report: GroupReport }
   /** It has a node, which follows its own lifecycle from now on (group/lifecycle.ts), even if it fails. */
   | { readonly is: "open" }
-  /** The host is a former member, and keeps only the group's files and its part of the log. `report` is what it knew last. */
+  /** The host is a former member, and keeps only what is on its disk, perhaps just a tombstone. `report` is what it knew last. */
   | { readonly is: "closed"; readonly report: GroupReport }
   /** Startup has found it closed, but the list has not reached it yet. */
   | { readonly is: "closedUnlisted"; readonly report: GroupReport };
@@ -69,13 +69,14 @@ const NEXT_PHASES: Readonly<Record<PhaseName, readonly PhaseName[]>> = {
   queued: ["writingFile", "retrying", "closed", "absent"],
   writingFile: ["loading", "retrying", "closed", "absent"],
   loading: ["open", "reopening", "queued", "lacksDescriptors", "absent"],
-  reopening: ["open", "absent"],
-  retrying: ["queued", "absent"],
-  lacksDescriptors: ["queued", "absent"],
+  reopening: ["open", "closed", "absent"],
+  retrying: ["queued", "closed", "absent"],
+  lacksDescriptors: ["queued", "closed", "absent"],
   // A restore loads its group a second time. Startup gives every stored group a node before it knows which lack descriptors.
   openUnlisted: ["open", "loading", "lacksDescriptors", "absent"],
   open: ["loading", "lacksDescriptors", "closed", "absent"],
-  closed: ["queued", "absent"],
+  // A tombstone replaces the report.
+  closed: ["queued", "closed", "absent"],
   closedUnlisted: ["closed", "queued", "absent"],
 };
 

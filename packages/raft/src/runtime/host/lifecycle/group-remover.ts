@@ -28,6 +28,7 @@ export interface Remains {
 
 interface Parts extends Pick<Ports, "clock" | "disk"> {
   readonly markers: RemovalMarkers;
+  readonly local: { readonly tombstones: Map<number, unknown> };
   readonly directory: () => Directory | null;
   readonly isStopped: () => boolean;
   /** Returns once none of these groups is still being started, which writes its file and adds it to the directory. */
@@ -129,6 +130,7 @@ export class GroupRemover {
       if (this.#pending.delete(group)) this.#sweeper.add(group);
     };
     this.#parts.directory()?.forgetGroup(group);
+    this.#parts.local.tombstones.delete(group);
     this.#pending.set(group, { node, mayHaveFile: false });
     if (node === null) sweep();
     else node.close(sweep);

@@ -1,10 +1,12 @@
 /**
- * Starts the groups that the reconciler has queued, one batch at a time. A batch first makes the groups' files durable, with shared
- * syncs, and reads the logs of those that were closed. Each group then gets a node, which loads its state machine and opens. A group
- * that fails is queued again after a delay, and one that lacks file descriptors goes to descriptor-waitlist.ts.
+ * Starts the groups that the reconciler has queued, one batch at a time. A batch first finishes the deletion of those that have only a
+ * tombstone, makes the groups' files durable, with shared syncs, and reads the logs of those that were closed. Each group then gets a node,
+ * which loads its state machine and opens. A group that fails is queued again after a delay, and one that lacks file descriptors goes to
+ * descriptor-waitlist.ts.
  *
  * A group can be removed, or the host closed, whenever a task waits for the disk. Each step therefore reads the group's phase again.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Ports } from "../../ports.js";
 import type { Directory } from "../../process/data-directory.js";
@@ -15,7 +17,8 @@ import { cannotStartText, RETRY_MICROS } from "../host-view.js";
 import { hasStandIn } from "../list/stand-in.js";
 import { type DescriptorReserve, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
 import { DescriptorWaitlist } from "./descriptor-waitlist.js";
-import { type GroupRecord, groupFileOf, writeGroupFiles } from "./group-files.js";
+import { eraseGroups } from "./group-eraser.js";
+import { type GroupRecord, groupFileOf, isEmptied, writeGroupFiles } from "./group-files.js";
 import { type GroupPhases, OPEN, type Start } from "./group-phases.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import type { Reopenings } from "./reopenings.js";
@@ -31,6 +34,8 @@ interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "dis
   readonly isStopped: () => boolean;
   /** Closes the state machine of a removed group with this name. */
   readonly freeName: (name: string) => void;
+  /** The group's core is about to start. */
+  readonly onResuming: (group: number) => void;
   readonly warn: (message: string) => void;
 }
 
@@ -125,13 +130,22 @@ export class GroupStarter<Machine extends StateMachine> {
     this.runBatch(recordsOf(starts), () => this.#writeAndStart(starts), ended);
   }
 
-  *#writeAndStart(starts: readonly Start[]): Task<void> {
-    const { disk, directory, isStopped } = this.#parts;
-    yield* writeGroupFiles(disk, recordsOf(starts));
+  *#writeAndStart(batch: readonly Start[]): Task<void> {
+    const { disk, local, directory, isStopped } = this.#parts;
+    const failures = yield* eraseGroups(this.#parts, recordsOf(batch));
+    const starts = batch.filter(({ record }) => !failures.has(record.group));
+    const files = starts.map(({ record }) => {
+      const tombstone = local.tombstones.get(record.group);
+      return { record, tombstone: tombstone === undefined ? null : ({ ...tombstone, data: "new" } as const) };
+    });
+    yield* writeGroupFiles(disk, files);
+    for (const { record, tombstone } of files) if (tombstone !== null) local.tombstones.set(record.group, tombstone);
     const groups = starts.map(({ record }) => record.group);
     yield* directory()?.readLogs(groups, isStopped) ?? [];
     const tasks = starts.map((start) => () => this.#start(start));
     yield* together(tasks, tasks.length);
+    const [failure] = failures.values();
+    if (failure !== undefined) throw failure;
   }
 
   *#start(start: Start): Task<void> {
@@ -179,10 +193,13 @@ export class GroupStarter<Machine extends StateMachine> {
 
   /** The batch does not wait for this, because restoring a snapshot can take long. */
   #open(hosted: HostedGroup<Machine>): void {
-    const { phases, local, reopenings } = this.#parts;
-    const report = phases.closedReportOf(hosted.record.group);
-    phases.enter(hosted.record.group, report === null ? OPEN : { is: "reopening", report });
-    reopenings.succeeded(hosted.record.group);
+    const { phases, local, reopenings, onResuming } = this.#parts;
+    const { group } = hosted.record;
+    invariant(!isEmptied(local.tombstones.get(group)), "a group never starts on deleted data", `group ${group}`);
+    onResuming(group);
+    const report = phases.closedReportOf(group);
+    phases.enter(group, report === null ? OPEN : { is: "reopening", report });
+    reopenings.succeeded(group);
     runTask(
       () => local.open(hosted),
       () => undefined,
@@ -209,7 +226,7 @@ export class GroupStarter<Machine extends StateMachine> {
     if (failed.length === 0) return;
     for (const start of failed) {
       const { record, report } = start;
-      if (report !== null) reopenings.failed(record.group, clock.now());
+      if (report !== null) reopenings.failed(record.group, clock.now(), failure);
       phases.enter(record.group, report === null ? { ...start, is: "retrying", failure } : { is: "closed", report });
     }
     this.#retry.startIfIdle(RETRY_MICROS, () => {

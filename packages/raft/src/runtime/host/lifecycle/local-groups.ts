@@ -12,7 +12,7 @@ import type { GroupCensus } from "../health/group-census.js";
 import { listOf, ownIdOf, type Root } from "../host-view.js";
 import { standInId } from "../list/stand-in.js";
 import { ForeignNodes, type HoldWeakly } from "./foreign-nodes.js";
-import { type GroupRecord, markerFileOf } from "./group-files.js";
+import { type GroupRecord, isEmptied, markerFileOf, type StoredTombstone } from "./group-files.js";
 import { type GroupPhases, OPEN } from "./group-phases.js";
 import { OpenWaiters } from "./open-waiters.js";
 import type { RemovalMarkers } from "./removal-markers.js";
@@ -49,6 +49,8 @@ export class LocalGroups<Machine extends StateMachine> {
   readonly #byNumber = new Map<number, HostedGroup<Machine>>();
   /** After a restart, a removed group and its successor can both be open until the list has caught up. The newer one has the name. */
   readonly #byName = new Map<string, HostedGroup<Machine>>();
+  /** The tombstones in the groups' files. Each lasts as long as its file, whatever the phase, because every rewrite must keep it. */
+  readonly tombstones = new Map<number, StoredTombstone>();
   /** Computed on first use, because the directory's incarnation is not known before. */
   #ownStandIn: MemberId | undefined;
   #isClosed = false;
@@ -98,7 +100,8 @@ export class LocalGroups<Machine extends StateMachine> {
 
   /** False if the group's node is `joining` until it has loaded its log. */
   startsAsMember(record: GroupRecord): boolean {
-    return this.#parts.phases.closedReportOf(record.group) === null && this.isInitialMember(record);
+    const { group } = record;
+    return this.#parts.phases.closedReportOf(group) === null && !this.tombstones.has(group) && this.isInitialMember(record);
   }
 
   /** The host that restores a group counts too, although the group lists only its stand-in (../list/stand-in.ts). */
@@ -172,11 +175,34 @@ export class LocalGroups<Machine extends StateMachine> {
     hosted.node.unload(done);
   }
 
-  /** Passes a closed group to startup's checks, without listing a node for it. */
+  /** Passes a closed group to startup's checks, without listing a node for it. Data that is being deleted needs none. */
   *findClosed(record: GroupRecord, find: FindGroup): Task<void> {
+    if (isEmptied(this.tombstones.get(record.group))) return;
     const { loader } = this.#parts.newNode(record, true);
     yield* find(loader);
     loader.close((message) => this.#parts.root.warning(message));
+  }
+
+  /** Tells a closed group's on-disk state machine to delete its storage. */
+  *destroyMachine(record: GroupRecord): Task<void> {
+    // The group was removed, which the list has yet to show after a restart. The same storage may now belong to its successor.
+    if (this.#byName.has(record.name)) return;
+    const { loader } = this.#parts.newNode(record, true);
+    try {
+      yield* loader.destroyMachine();
+    } finally {
+      loader.close((message) => this.#parts.root.warning(message));
+    }
+  }
+
+  /** Whether the on-disk state machine of a group that is not running has data that `destroyMachine` would leave. */
+  keepsStoredData(record: GroupRecord): boolean {
+    const { loader } = this.#parts.newNode(record, true);
+    try {
+      return loader.keepsStoredData();
+    } finally {
+      loader.close((message) => this.#parts.root.warning(message));
+    }
   }
 
   /** Hides and stops a group that was removed. Returns its node, which must still be closed. */

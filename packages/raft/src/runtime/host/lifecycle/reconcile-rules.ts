@@ -7,7 +7,8 @@
  *    an older state, which may include groups whose votes this host has already forgotten.
  * 3. A listed group is opened if the disk has anything of it, because a former member must not forget its log, term or vote. So is
  *    one that needs this host. Of any other group, the host keeps only the list's record.
- * 4. A group that this host has closed (group-closer.ts) is opened again only if a leader or a candidate needs this host.
+ * 4. A group that this host has closed (group-closer.ts) is opened again only if a leader or a candidate needs this host. Once its
+ *    data is deleted, it has no vote to give, so only a leader counts.
  */
 import type { Index } from "../../../core/types.js";
 

@@ -2,7 +2,8 @@
  * Keeps a host's groups in step with the group list, regardless of which host changed it. For each group that may be affected, it asks
  * reconcile-rules.ts for the next step, and records the result as the group's phase (group-phases.ts). group-starter.ts then starts the
  * queued groups. A removed group stops in the turn that applies its removal. group-stopper.ts keeps it stopped until the list frees
- * it, and group-remover.ts does the rest. group-closer.ts closes the groups that have moved away.
+ * it, and group-remover.ts does the rest. group-closer.ts closes the groups that have moved away, and exclusions.ts has their data
+ * deleted.
  *
  * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `postponeForDescriptors` follow in either order.
  */
@@ -17,8 +18,9 @@ import type { GroupCensus } from "../health/group-census.js";
 import { listOf, type Root } from "../host-view.js";
 import type { GroupList } from "../list/group-list.js";
 import type { DescriptorReserve } from "./descriptor-reserve.js";
+import { Exclusions } from "./exclusions.js";
 import { GroupCloser } from "./group-closer.js";
-import { type GroupRecord, readGroupFiles } from "./group-files.js";
+import { type GroupRecord, isEmptied, readGroupFiles } from "./group-files.js";
 import { ABSENT, type GroupPhases, hasNode, isClosed, isStarting, OPEN, onDiskIn, type Phase, reportIn } from "./group-phases.js";
 import { GroupRemover } from "./group-remover.js";
 import { GroupStarter } from "./group-starter.js";
@@ -47,6 +49,7 @@ interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "dis
 }
 
 export class Reconciler<Machine extends StateMachine> {
+  readonly exclusions: Exclusions<Machine>;
   readonly #parts: Parts<Machine>;
   readonly #phases: GroupPhases;
   readonly #starter: GroupStarter<Machine>;
@@ -68,7 +71,11 @@ export class Reconciler<Machine extends StateMachine> {
     // Group 0 holds the lock of the directory, so nothing may be written once it has stopped.
     const isStopped = (): boolean => local.isClosed || root.hasStopped;
     const shared = { ...parts, reopenings: this.#reopenings, isStopped, warn: (message: string) => root.warning(message) };
-    this.#starter = new GroupStarter({ ...shared, freeName: (name) => this.#remover.freeName(name) });
+    this.#starter = new GroupStarter({
+      ...shared,
+      freeName: (name) => this.#remover.freeName(name),
+      onResuming: (group) => this.exclusions.resuming(group),
+    });
     const awaitStart = (groups: readonly number[]): Task<void> => this.#starter.awaitBatchOf(groups);
     const onRemoved = (through: Index): void => {
       this.#stopper.forgetThrough(through);
@@ -77,6 +84,7 @@ export class Reconciler<Machine extends StateMachine> {
     this.#stopper = new GroupStopper({ ...shared, awaitStart });
     this.#remover = new GroupRemover({ ...shared, awaitStart, onRemoved });
     this.#closer = new GroupCloser({ ...shared, starter: this.#starter });
+    this.exclusions = new Exclusions({ ...shared, starter: this.#starter });
   }
 
   get stops(): DurableStops {
@@ -91,7 +99,8 @@ export class Reconciler<Machine extends StateMachine> {
     yield* this.#stopper.load();
     const files = found.files.filter(({ record }) => !this.#stopper.has(record.group));
     const closed = new Map<number, () => Task<void>>();
-    for (const { record, closedWith } of files) {
+    for (const { record, closedWith, tombstone } of files) {
+      if (tombstone !== null) local.tombstones.set(record.group, tombstone);
       this.#phases.enter(
         record.group,
         closedWith === null ? { is: "openUnlisted" } : { is: "closedUnlisted", report: closedWith },
@@ -164,6 +173,7 @@ export class Reconciler<Machine extends StateMachine> {
    * repeats it. Only this host's own list can say that the group exists, because the sender may not have heard of its removal.
    */
   onMessageFor(group: number, summoner: Summoner | null): void {
+    if (summoner !== "leader" && isEmptied(this.#parts.local.tombstones.get(group))) return;
     // A message can arrive before the first turn of group 0, and only a review finds the groups that have leftovers.
     this.review();
     const list = listOf(this.#parts.root);
@@ -181,6 +191,7 @@ export class Reconciler<Machine extends StateMachine> {
     this.review();
     if (this.#stoppedLater.size > 0 && this.#reviewed !== null) this.#reconcile([...this.#stoppedLater], this.#reviewed.list);
     this.#closer.tick();
+    this.exclusions.tick();
   }
 
   /** Moves a group to the phase that the list calls for. After `remove`, the caller must dispose of its node and files. */
@@ -203,6 +214,12 @@ export class Reconciler<Machine extends StateMachine> {
   /** The number of groups that this host is about to give a node. */
   get backlog(): number {
     return this.#phases.count("queued", "writingFile", "retrying", "lacksDescriptors");
+  }
+
+  /** Why the data of a group cannot be deleted, or the group cannot be started or reopened. */
+  failureOf(group: number): string | null {
+    const isDeleting = this.#parts.local.tombstones.get(group)?.data === "obsolete";
+    return isDeleting ? this.exclusions.failureOf(group) : (this.#phases.failureOf(group) ?? this.#reopenings.failureOf(group));
   }
 
   /** The groups whose last attempt to start has failed. */

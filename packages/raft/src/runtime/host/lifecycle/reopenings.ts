@@ -7,7 +7,7 @@ const MAX_FACTOR = 64;
 
 export class Reopenings {
   readonly #silenceFactors = new Map<number, number>();
-  readonly #backoffs = new Map<number, { readonly factor: number; readonly until: Micros }>();
+  readonly #backoffs = new Map<number, { readonly factor: number; readonly until: Micros; readonly failure: string }>();
 
   /**
    * A candidate that has missed its own removal may ask forever, but cannot be told from one that needs this host's vote. So each
@@ -24,10 +24,15 @@ export class Reopenings {
   }
 
   /** Each failure in a row doubles the time for which messages do not reopen the group. */
-  failed(group: number, now: Micros): void {
+  failed(group: number, now: Micros, failure: string): void {
     const previous = this.#backoffs.get(group);
     const factor = previous === undefined ? 1 : Math.min(2 * previous.factor, MAX_FACTOR);
-    this.#backoffs.set(group, { factor, until: now + factor * RETRY_MICROS });
+    this.#backoffs.set(group, { factor, until: now + factor * RETRY_MICROS, failure });
+  }
+
+  /** Why the last attempt to reopen the group has failed, or null. */
+  failureOf(group: number): string | null {
+    return this.#backoffs.get(group)?.failure ?? null;
   }
 
   succeeded(group: number): void {

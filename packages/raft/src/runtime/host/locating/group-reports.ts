@@ -4,7 +4,7 @@ import { MAX_MEMBERS } from "../../../core/membership/configuration-codec.js";
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { MemberId } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
-import type { GroupReport } from "../../wire/notes.js";
+import type { GroupReport, Tombstone } from "../../wire/notes.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 
 /** For a group that this host keeps failing to start. Without a report, the host would count as running it. */
@@ -12,9 +12,14 @@ export function reportOfUnstarted({ group, founding: { voters, votersOutgoing } 
   return { group, isRunning: false, lastIndex: 0, lastTerm: 0, voters, votersOutgoing };
 }
 
-/** A node that has not loaded its log reports the initial voters, with an empty log. */
-export function reportOf({ number, running, founding, hasStopped }: Group): GroupReport {
+export function reportOfTombstone(group: number, { configuration: { voters, votersOutgoing }, last }: Tombstone): GroupReport {
+  return { group, isRunning: false, lastIndex: last.index, lastTerm: last.term, voters, votersOutgoing };
+}
+
+/** A node that has not loaded its log reports the initial voters, with an empty log. A tombstone is newer than either. */
+export function reportOf({ number, running, founding, hasStopped, tombstone }: Group): GroupReport {
   const raft = running?.raft;
+  if (tombstone !== null && raft?.isBehindTombstone !== false) return reportOfTombstone(number, tombstone);
   const { voters, votersOutgoing } = raft?.configuration ?? founding ?? NO_CONFIGURATION;
   const lastIndex = raft?.lastLogIndex ?? 0;
   return { group: number, isRunning: !hasStopped, lastIndex, lastTerm: raft?.termAt(lastIndex) ?? 0, voters, votersOutgoing };

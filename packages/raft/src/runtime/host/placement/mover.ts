@@ -165,7 +165,7 @@ export class Mover {
     if (step.kind !== "busy" && step.kind !== "cancel") this.#moves.delete(group);
     if (step.kind === "settled") this.#drop(group);
     assignment.obstacle = step.kind === "wait" ? step.reason : null;
-    return step;
+    return step.kind === "change" && this.#host.isRebuilding(group.number) ? { kind: "busy" } : step;
   }
 
   #take(step: Step, group: Group, assignment: Assignment): void {

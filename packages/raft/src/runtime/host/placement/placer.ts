@@ -16,6 +16,7 @@ import type { PlacementNote } from "../../wire/notes.js";
 import { isBeingRemoved, type MarkGuard } from "../departures/marks.js";
 import { RetireCalls, refusal } from "../departures/retire-calls.js";
 import { type RetirementParts, Retirements } from "../departures/retirements.js";
+import { failedReplicasOf, stuckReasonOf } from "../health/failed-replicas.js";
 import { electionTimeouts, type HostView, hostsOf, isHostDown, pause, placementOf, type Root, revisionOf } from "../host-view.js";
 import type { Capacity } from "../list/capacity.js";
 import { refused } from "../list/group-calls.js";
@@ -99,7 +100,13 @@ export class Placer {
 
   #describe(): PlacementNote | null {
     if (this.#options === null && revisionOf(this.#root) === 0) return null;
-    const unmoved = [...this.mover.unmoved(), ...this.#retirements.blockers];
+    const own = this.#root.options.id;
+    const failed = failedReplicasOf(this.#host).map((each) => ({
+      name: each.name,
+      members: [],
+      reason: stuckReasonOf(own, each),
+    }));
+    const unmoved = [...this.mover.unmoved(), ...failed, ...this.#retirements.blockers];
     const retiring = retiringIn(placementOf(this.#root));
     return {
       kind: "placement",

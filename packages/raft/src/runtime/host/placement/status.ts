@@ -8,7 +8,7 @@ import type { Announcements } from "./announcements.js";
 import type { Placement } from "./placement.js";
 import { nextPlacement } from "./record-rules.js";
 
-/** A group that has to move, but cannot. */
+/** A group that has to move, but cannot, or that has a failed replica. */
 export interface StuckGroup {
   /** Empty for the cluster's own membership, if a retiring host cannot be removed from it yet. */
   readonly name: string;
@@ -29,11 +29,11 @@ export interface PlacementStatus {
   }[];
   /** The number of groups that still have to move, including those that are stuck. */
   readonly moving: number;
-  /** The number of groups that cannot move now. */
+  /** The number of groups that cannot move now. Each failed replica counts as one more, here and in `moving`. */
   readonly stuck: number;
   /** Up to ten of those groups from each host. */
   readonly stuckGroups: readonly StuckGroup[];
-  /** True if every group has a leader, and the voters that placement assigns to it. */
+  /** True if every group has a leader, and the voters that placement assigns to it, none of which has failed. */
   readonly settled: boolean;
 }
 

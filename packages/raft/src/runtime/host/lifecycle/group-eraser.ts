@@ -1,0 +1,82 @@
+/**
+ * Deletes a former member's data, once a leader has confirmed its exclusion (exclusions.ts). The steps are:
+ *
+ * 1. The group's file gets the tombstone, and marks the data as `obsolete`. From now on, nothing reads that data.
+ * 2. The snapshots are deleted, and an on-disk state machine is told to delete its storage. This comes before step 3, which needs space.
+ * 3. The group's part of the shared log is emptied, except for its term and vote.
+ * 4. The file marks the data as `deleted`, so that the next startup has nothing to do.
+ *
+ * Every step can be repeated. The deletion is repeated after a crash or a failure, and once more before the group is reopened, because
+ * startup does not check such a group, and damage to the shared log may have brought back a part of it.
+ */
+import { invariant } from "../../../core/invariants.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import { ifThere, listFolder } from "../../log/read.js";
+import { remove } from "../../log/replace-file.js";
+import type { Disk, Ports } from "../../ports.js";
+import type { Directory } from "../../process/data-directory.js";
+import { snapshotFolderOf } from "../../process/group-folders.js";
+import { asError, perform, type Task } from "../../task.js";
+import { reportOfTombstone } from "../locating/group-reports.js";
+import { type GroupRecord, isEmptied, markClosed, type StoredTombstone } from "./group-files.js";
+import type { LocalGroups } from "./local-groups.js";
+
+export interface EraserParts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
+  readonly local: LocalGroups<Machine>;
+  readonly directory: () => Directory | null;
+  readonly isStopped: () => boolean;
+}
+
+/**
+ * Deletes the data of those of `records` whose tombstone says so. It must run in a batch of group-starter.ts. Returns the errors of
+ * single groups, and throws those that concern all of them.
+ */
+export function* eraseGroups<Machine extends StateMachine>(
+  parts: EraserParts<Machine>,
+  records: readonly GroupRecord[],
+): Task<ReadonlyMap<number, Error>> {
+  const { clock, disk, local, directory, isStopped } = parts;
+  const emptied = records.filter(({ group }) => isEmptied(local.tombstones.get(group)));
+  const failures = new Map<number, Error>();
+  if (emptied.length === 0) return failures;
+  yield* markObsoleteAs("obsolete", parts, emptied);
+  for (const record of emptied) {
+    // A state machine can be slow, so each group has its own turn.
+    yield* perform((done) => clock.setImmediate(() => done(null)));
+    if (isStopped()) throw new Error("the process was closed");
+    invariant(local.get(record.group) === undefined, "only a closed group is deleted", `group ${record.group}`);
+    try {
+      yield* deleteSnapshots(disk, record.group);
+      yield* local.destroyMachine(record);
+    } catch (error) {
+      failures.set(record.group, asError(error));
+    }
+  }
+  const groups = emptied.map(({ group }) => group);
+  yield* directory()?.eraseLogs(groups, isStopped) ?? [];
+  const erased = emptied.filter(({ group }) => !failures.has(group));
+  yield* markObsoleteAs("deleted", parts, erased);
+  return failures;
+}
+
+/** Writes the files of the groups whose data is `obsolete`, and then records `data` in memory. */
+function* markObsoleteAs<Machine extends StateMachine>(
+  data: StoredTombstone["data"],
+  { disk, local, isStopped }: EraserParts<Machine>,
+  records: readonly GroupRecord[],
+): Task<void> {
+  if (isStopped()) throw new Error("the process was closed");
+  const files = records.flatMap((record) => {
+    const known = local.tombstones.get(record.group);
+    if (known?.data !== "obsolete") return [];
+    return [{ record, closedWith: reportOfTombstone(record.group, known), tombstone: { ...known, data } }];
+  });
+  if (files.length > 0) yield* markClosed(disk, files);
+  for (const { record, tombstone } of files) local.tombstones.set(record.group, tombstone);
+}
+
+function* deleteSnapshots(disk: Disk, group: number): Task<void> {
+  const folder = snapshotFolderOf(group);
+  for (const name of yield* listFolder(disk, folder)) yield* remove(disk, `${folder}/${name}`);
+  yield* ifThere(perform((done) => disk.syncDirectory(folder, done)));
+}
