@@ -138,7 +138,12 @@ test("on a host, --group selects a group", async () => {
 
   expect(await run(`member add ${addressOf("c")} --data a`)).toMatch(/^0 .*voters a, b, c$/s);
   expect(await run("status --data c")).toMatch(/orders +not a member/);
-  expect(await run("backup --data c --group orders outside.backup")).toMatch(/^1 .*use a host that is a member of the group/);
+  expect(await run("backup --data c --group orders outside.backup")).toMatch(
+    /^1 .*c is not a member of group orders, which runs on a, b: run the command there/,
+  );
+  expect(await run(`status --data c --group orders ${PATIENT}`)).toBe(
+    "0 c is not a member of group orders, which runs on a, b: run the command there",
+  );
   expect(await run(`member replace --remove b --add ${addressOf("c")} --group orders --data a`)).toMatch(/^0 .*voters a, c$/s);
   expect(await run("member remove b --data a")).toMatch(/^1 .*\\u009b.*without a quorum.*--force/);
   expect(await run("member remove b --force --data a")).toMatch(/^0 .*voters a, c$/s);
@@ -414,6 +419,13 @@ test("a host is retired, which shows its progress and can be withdrawn, and stat
   expect(await run(`member replace --all-groups --remove d --add ${addressOf("a")} --data a`)).toMatch(
     /^1 .*member retire d instead/,
   );
+
+  const { voters = [] } = (await a.locate("g0")) ?? {};
+  const outsider = ["a", "b", "c", "d"].find((name) => !voters.includes(name));
+  const location = `${outsider} is not a member of group g0, which runs on ${voters.join(", ")}: run the command there`;
+  expect(await run(`status --data ${outsider} --group g0 ${PATIENT}`)).toBe(`0 ${location}`);
+  expect(await run(`backup --data ${outsider} --group g0 g0.backup`)).toContain(location);
+  expect(await run(`backup --data ${voters[0]} --group g0 g0.backup`)).toMatch(/^0 /);
 
   // Some groups need c in order to leave d.
   await c.close();

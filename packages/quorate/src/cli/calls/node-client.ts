@@ -46,6 +46,20 @@ export class NodeClient {
     return (await this.call({ method: "describe", args: [Math.ceil((timeoutMs * 2) / 3)] }, timeoutMs)) as Description;
   }
 
+  /** On a host without a replica of the client's group, this says where the group runs. Otherwise it resolves with null. */
+  async whereElse(timeoutMs: number): Promise<string | null> {
+    if (this.#group === undefined || (await this.describe(timeoutMs)).status.state !== "joining") return null;
+    const { status, groups = [] } = await new NodeClient(this.#directory).survey(timeoutMs);
+    const group = groups.find(({ name }) => name === this.#group);
+    if (group?.state !== "joining") return null;
+    const outside = `${status.id} is not a member of group ${group.name}`;
+    return printable(
+      group.voters.length > 0
+        ? `${outside}, which runs on ${group.voters.join(", ")}: run the command there`
+        : `${outside}, and ${group.warnings[0] ?? "could not find its hosts: check them with quorate status, and try again"}`,
+    );
+  }
+
   async *backup(local: boolean, silenceMs: number): AsyncGenerator<Uint8Array> {
     for await (const { item } of this.#replies({ method: "backup", args: [{ local }] }, silenceMs))
       if (typeof item === "string") yield Buffer.from(item, "base64");

@@ -140,7 +140,7 @@ class Passes {
 }
 
 /** Describes the host, with the voters of all groups, wherever they run. */
-export async function surveyHost(settings: MemberSettings): Promise<HostSurvey> {
+async function surveyHost(settings: MemberSettings): Promise<HostSurvey> {
   const { group: _group, ...host } = settings;
   const description = await NodeClient.find(host, "http")
     .then((node) => node?.survey(settings.timeoutMs))

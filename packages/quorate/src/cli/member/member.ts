@@ -12,14 +12,14 @@ import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import { printable, printableJson } from "../output/table.js";
 import { MemberAccess } from "./access.js";
-import { replaceInAllGroups, surveyHost } from "./all-groups.js";
+import { replaceInAllGroups } from "./all-groups.js";
 import type { RunChange } from "./group-replacement.js";
 import { nodeRequests } from "./node-requests.js";
 import { rebuild } from "./rebuild.js";
 import { addressesIn, type ChangeEnd, type Found, type MemberRequests, storeRequests } from "./requests.js";
 import { retire } from "./retire.js";
 import type { MemberSettings } from "./settings.js";
-import { isDone, obstaclesIn, renderDone, renderLocation, renderMembers, renderProgress, stageOf } from "./view.js";
+import { isDone, obstaclesIn, renderDone, renderMembers, renderProgress, stageOf } from "./view.js";
 
 export interface MemberHost {
   readonly print: (line: string) => void;
@@ -59,8 +59,8 @@ export async function memberCommand(settings: MemberSettings, { print, redraw, n
 /** A host without a replica knows no members of the group, or outdated ones, so it says where the group runs instead. */
 async function listMembers(settings: MemberSettings, view: MembersView): Promise<string[]> {
   if (settings.group === undefined || view.state !== "joining") return renderMembers(view);
-  const group = (await surveyHost(settings)).groups.find(({ name }) => name === settings.group);
-  return group?.state === "joining" ? [renderLocation(view.answeredBy, group)] : renderMembers(view);
+  const location = await new NodeClient(settings.directory ?? "", settings.group).whereElse(settings.timeoutMs);
+  return location === null ? renderMembers(view) : [location];
 }
 
 async function requestsFor(settings: MemberSettings): Promise<MemberRequests> {

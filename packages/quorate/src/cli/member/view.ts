@@ -1,7 +1,6 @@
 /** What `quorate member` prints: the table of members, the progress of a change, and its result. Pure functions. */
 import type { ChangeProgress, MembersView, MemberView, WantedMemberChange } from "../../server/http/members/protocol.js";
 import { alignColumns, printable } from "../output/table.js";
-import type { HostSurvey } from "./new-hosts.js";
 
 const HEADINGS = ["NAME", "ID", "ROLE", "PEERS AT", "CLIENTS AT", "LOG"] as const;
 
@@ -57,13 +56,6 @@ function remarks({ leader, configuration, answeredBy, state, recovering, members
       .map(({ name }) => `${name} was never started: remove it with quorate member remove ${name}`),
     ...(under ? ["a change is in progress: wait for it with quorate member wait, or cancel it with quorate member cancel"] : []),
   ];
-}
-
-/** Where a group runs, according to a host without a replica. */
-export function renderLocation(host: string, { name, voters, warnings }: HostSurvey["groups"][number]): string {
-  const outside = `${host} is not a member of group ${name}`;
-  if (voters.length > 0) return `${outside}, which runs on ${voters.join(", ")}: run the command there`;
-  return `${outside}, and ${warnings[0] ?? "could not find its hosts: check them with quorate status, and try again"}`;
 }
 
 export function obstaclesIn(members: readonly Pick<MemberView, "obstacle">[]): string[] {

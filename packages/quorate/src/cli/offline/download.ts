@@ -14,6 +14,7 @@ import type { Source } from "./shared-options.js";
 
 /** How long to wait for the next chunk. The server may have to take a snapshot first. */
 const SILENCE_MS = 60_000;
+const LOCATE_MS = 10_000;
 
 export interface Chunk {
   readonly blob: Uint8Array;
@@ -40,6 +41,12 @@ export async function download<T>(
     try {
       // A node has only Quorate's format. For any other, `openMember` reports the custom state machine.
       const node = wanted.format === "quorate" ? await progress.unlessInterrupted(NodeClient.find(connection, "grpc")) : null;
+      // Only a member whose removal is not committed has a local backup, and the host checks that itself.
+      const location = node === null || local ? null : await progress.unlessInterrupted(node.whereElse(LOCATE_MS));
+      if (location !== null) {
+        failures.push(`${endpoint}: ${location}`);
+        continue;
+      }
       if (node !== null)
         return await save({ endpoint, format: "quorate", chunks: chunksOf(node.backup(local, SILENCE_MS), progress) });
       using member = await progress.unlessInterrupted(openMember(connection, endpoint, SILENCE_MS));
@@ -53,7 +60,7 @@ export async function download<T>(
       return await save({ endpoint, format, chunks: chunks() });
     } catch (error) {
       if (!(error instanceof CallError || error instanceof RaftError)) throw error;
-      const doubt = connection.group === undefined ? "if the cluster" : "use a host that is a member of the group; if the group";
+      const doubt = connection.group === undefined ? "if the cluster" : "if the group";
       const hint = error.code === "timeout" ? ` (${doubt} has lost its quorum, pass --local)` : "";
       failures.push(`${endpoint}: ${describeCallFailure(error)}${hint}`);
     }

@@ -9,6 +9,8 @@ import { renderPlacement, stuckGroupLines } from "./placement-view.js";
 
 export interface NodeReport extends Description, NodeReadiness {
   readonly endpoint: string;
+  /** True for a group on a host without a replica. Its status is empty or outdated, and `reason` says where the group runs. */
+  readonly isElsewhere?: boolean;
 }
 
 const HEADINGS = ["ENDPOINT", "NAME", "MEMBER ID", "ROLE", "LEADER", "TERM", "INDEX", "APPLIED", "READY"];
@@ -17,6 +19,7 @@ const MAX_VISIBLE_ROWS = 20;
 
 export function renderNodeStatus(report: NodeReport): string[] {
   const { endpoint, status, peerTls, ready, reason, groups, placement } = report;
+  if (report.isElsewhere === true) return [reason ?? ""];
   const { id, leader, currentTerm, commitIndex, lastApplied, machine } = status;
   const shownElsewhere = [reason, ...obstaclesIn(status.members)];
   const cells = [

@@ -35,6 +35,9 @@ async function askNode(settings: StatusSettings): Promise<NodeReport | Unreachab
   try {
     const node = await NodeClient.find(settings, "grpc");
     if (node === null) return null;
+    const location = await node.whereElse(timeoutMs);
+    if (location !== null)
+      return { endpoint, ready: false, reason: location, isElsewhere: true, ...(await node.describe(timeoutMs)) };
     // Without a quorum, the check takes all the time that it is given.
     const readiness = (await node.call({ method: "readiness", args: [Math.ceil(timeoutMs / 3)] }, timeoutMs)) as NodeReadiness;
     return { endpoint, ...readiness, ...(await node.survey(timeoutMs)) };

@@ -61,10 +61,14 @@ export function openBackup(group: Source, takenAt: string, opened: Opened, isLoc
 function refuseLocal(group: Source): RaftError | null {
   const raft = group.running?.raft;
   const refuse = (why: string): RaftError =>
-    new RaftError("dataDirectory", `${group.options.id} ${why}: take the local backup on another member`, {
-      outcome: "not-executed",
-      retry: "elsewhere",
-    });
+    new RaftError(
+      "dataDirectory",
+      `${group.options.id} ${why}: take the local backup on another member, which quorate status names`,
+      {
+        outcome: "not-executed",
+        retry: "elsewhere",
+      },
+    );
   const stopped = refuseIfStopped(group);
   if (stopped !== null) return stopped;
   if (raft?.recovering != null) return refuse("has lost part of its log, and is waiting for a repair");

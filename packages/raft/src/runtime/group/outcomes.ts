@@ -8,7 +8,7 @@ export const WHO_IS_UP = "Is a majority of the members up?";
 export const IF_QUORUM_LOST =
   "Only if a majority of the voters is permanently lost, recover the cluster from a survivor or a backup (docs/guides/disaster.md)";
 export const NO_REPLICA =
-  "this host is not a member of the group: send the request to a member (see host.locate or quorate status), or add this host by running membership.add or quorate member add --group on a member";
+  "this host is not a member of the group: send the request to a host that is, which host.locate or quorate status names";
 export const CONGESTED = "Commands arrive faster than the cluster completes them: send fewer at a time, or raise timeoutMs.";
 /** Error codes for which a retry on the same node would fail again. */
 const FINAL: ReadonlySet<string> = new Set(["tooLarge", "closed", "failed"]);

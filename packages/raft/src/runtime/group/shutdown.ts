@@ -109,7 +109,9 @@ export class Shutdown {
   #left(configurationIndex: number): void {
     const group = this.#group;
     if (!group.isUp) return;
-    const advice = this.#host?.reasonToKeepData ?? "its data directory can be moved aside";
+    const advice =
+      this.#host?.reasonToKeepData ??
+      "its data directory can be moved aside. To add it again, start it with an empty directory and the join option";
     const reason = `this member was removed from the cluster (configuration ${configurationIndex}); ${advice}`;
     group.failure = reason;
     this.#stop({ code: "removed", reason, event: { type: "removed", reason }, onReleased: () => group.onFailure?.(reason) });

@@ -183,7 +183,8 @@ export class ClusterBootstrap {
     const bootstrap = this.#static;
     const root = this.#root;
     if (bootstrap === null || root === null) return;
-    const action = bootstrap.handleHello(name, incarnation);
+    const hasLeft = root.running?.raft.configuration.members.every((member) => member.name !== name) ?? false;
+    const action = bootstrap.handleHello(name, incarnation, hasLeft);
     if (action === "nothing") return;
     if (action !== "record") {
       // A peer that lists no initial members is joining, because the old member with its name has been or will be removed.

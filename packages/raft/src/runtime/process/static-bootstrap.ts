@@ -16,6 +16,8 @@ import { isSameImport } from "./imported.js";
 const IF_NEVER_BOOTSTRAPPED =
   "Only if the cluster has never had a leader, move the directories of all initial members aside instead, and bootstrap or import it again";
 
+const HOW_TO_RETURN = "restart it with the join option, and add it";
+
 export class StaticBootstrap {
   /** The names of the other initial members. */
   readonly #others: readonly string[];
@@ -54,8 +56,11 @@ export class StaticBootstrap {
     return this.#others.every((name) => this.#notices.get(name)?.founded === true);
   }
 
-  /** Handles an initial member's handshake. If it returns `record`, persist the record and then call `recorded`. */
-  handleHello(name: string, incarnation: bigint): "nothing" | "record" | { readonly refused: string } {
+  /**
+   * Handles an initial member's handshake. If it returns `record`, persist the record and then call `recorded`. `hasLeft` is true if the
+   * cluster no longer has a member with that name.
+   */
+  handleHello(name: string, incarnation: bigint, hasLeft = false): "nothing" | "record" | { readonly refused: string } {
     if (!this.#others.includes(name)) return "nothing";
     const known = this.#records.get(name);
     const hasSameState = !this.#isImported || isSameImport(incarnation, this.#own.incarnation);
@@ -69,6 +74,8 @@ export class StaticBootstrap {
           "or the version of Quorate differed, or it was started without an import. Stop the member that differs, move " +
           "its directory aside, and repeat the import with the same settings as the others",
       };
+    if (hasLeft)
+      return { refused: `${name} was removed from the cluster, and has returned with another data directory: ${HOW_TO_RETURN}` };
     return {
       refused: `initial member ${name} is recorded with another data directory: its disk was lost or replaced. If its original directory still exists, start it there. Otherwise remove it from the cluster, restart it with an empty directory and the join option, and add it again. ${IF_NEVER_BOOTSTRAPPED}`,
     };
@@ -88,9 +95,9 @@ export class StaticBootstrap {
     if (recorded === undefined || recorded === own.incarnation || this.#reported.has(own.name)) return null;
     this.#reported.set(own.name, recorded);
     return (
-      `${name} has recorded this node with another data directory: this node's disk was lost or replaced, so it cannot ` +
-      `rejoin. If its original directory still exists, start it there. Otherwise remove ${own.name} from the cluster, restart it ` +
-      `with an empty directory and the join option, and add it again. ${IF_NEVER_BOOTSTRAPPED}`
+      `${name} has recorded this node with another data directory, so it cannot rejoin as an initial member. If ${own.name} was ` +
+      `removed or retired, ${HOW_TO_RETURN}. If it is still a member, its disk was lost or replaced: start it in its original ` +
+      `directory if that exists, and otherwise remove ${own.name} from the cluster first. ${IF_NEVER_BOOTSTRAPPED}`
     );
   }
 }

@@ -186,6 +186,7 @@ function whyNoLeader(group: Context): string {
   const { warning } = group.hostProcess.cpu;
   if (missing.length === 0) return warning === null ? "no leader is known" : `no leader is known, and ${warning}`;
   const reason = `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}${dialFailures(group.hostProcess.peers, missing)}`;
-  if (running === null) return `${reason}. A new cluster bootstraps only when you start all initial members`;
+  if (running === null)
+    return `${reason}. A new cluster bootstraps only when you start all initial members. If the cluster already exists, restart this node with the join option, and add it`;
   return running.search.lacksQuorum ? `${reason}. Start the missing members, or repair the network. ${IF_QUORUM_LOST}` : reason;
 }

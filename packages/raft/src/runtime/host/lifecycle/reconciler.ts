@@ -7,6 +7,7 @@
  *
  * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `postponeForDescriptors` follow in either order.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { Index } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
@@ -160,9 +161,15 @@ export class Reconciler<Machine extends StateMachine> {
       const report = list.isRemoving(group) ? stopReportOf(group, phase, node) : null;
       const isEnded = this.#advance(group, list) === "remove";
       const remains = isEnded ? { node: local.end(group), mayHaveFile: onDiskIn(phase) === "file" } : null;
+      invariant(
+        report === null || local.get(group) === undefined,
+        "a group is reported only once it has stopped",
+        () => `group ${group}`,
+      );
       if (report !== null) this.#stopper.add(report, remains);
       else if (remains !== null) freed.set(group, remains);
     }
+    for (const group of freed.keys()) invariant(list.hasFreed(group), "only a freed group is deleted", () => `group ${group}`);
     local.waiters.settleRemoved();
     this.#remover.remove(freed, list.lastRemoval);
     this.#starter.schedule();

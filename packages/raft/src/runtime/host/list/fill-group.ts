@@ -4,6 +4,7 @@
  * The snapshot comes first, and still lists the stand-in. One atomic write to the log then adds the backup's entries, and a
  * configuration with this host as the only voter. No configuration of the backup is kept, because its members may still be running.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { Configuration, MemberRecord } from "../../../core/membership/configuration.js";
 import { encodeConfiguration } from "../../../core/membership/configuration-codec.js";
 import { EMPTY_BYTES, type Entry, NO_POSITION } from "../../../core/types.js";
@@ -15,7 +16,7 @@ import { BodyReader } from "../../group/snapshots/snapshot-body.js";
 import type { SnapshotStore } from "../../group/snapshots/snapshot-store.js";
 import type { RecoveredGroup } from "../../log/group-log.js";
 import { perform, type Task } from "../../task.js";
-import { soleVoter, standInFor } from "./stand-in.js";
+import { awaitsRestore, soleVoter, standInFor } from "./stand-in.js";
 
 export function interruption(name: string | null, cause?: unknown, reason?: "groupNotFound"): RaftError {
   return unknownOutcome("closed", `the group "${name}" was closed or removed while it was being restored`, { cause, reason });
@@ -26,6 +27,7 @@ export function* fillGroup(node: Group, host: MemberRecord, state: SavedState): 
   const { storage, options, whenStopped } = node;
   const interrupted = interruption(node.name);
   if (storage === null || !node.isUp) throw interrupted;
+  invariant(awaitsRestore(node), "a restore fills only an empty group", node.name ?? "");
   if (state.snapshot !== null) yield* writeSnapshot(storage.files, state.snapshot, standInFor(host));
   if (!node.isUp) throw interrupted;
   const [index, term] = [state.last.index + 1, state.term + 1];

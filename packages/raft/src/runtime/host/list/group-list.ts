@@ -15,7 +15,9 @@
  * placement has been recorded, the first chunk ends with a `PlacementAt`. A chunk of any other state has `SECTION` and the kind u8 of
  * the command that creates that state after the index, and exists only if there is such state. Kind 4 continues with count and groups.
  */
+
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
+import { invariant } from "../../../core/invariants.js";
 import type { Configuration } from "../../../core/membership/configuration.js";
 import { decodeConfiguration, MAX_MEMBERS } from "../../../core/membership/configuration-codec.js";
 import type { Index, MemberId } from "../../../core/types.js";
@@ -196,12 +198,22 @@ export class GroupList implements StateMachine {
   };
 
   #add(record: GroupRecord): void {
+    this.#checkUnique(record);
     this.#byName.set(record.name, record);
     this.#byNumber.set(record.group, record);
     this.#changes.push(record.group);
   }
 
+  #checkUnique({ group, name }: GroupRecord): void {
+    invariant(
+      !this.isTaken(name) && !this.has(group) && !this.isRemoving(group),
+      "a name and a number belong to one group",
+      name,
+    );
+  }
+
   #addRemoving(record: GroupRecord): void {
+    this.#checkUnique(record);
     this.#removing.set(record.group, record);
     this.#removingByName.set(record.name, record);
     this.#changes.push(record.group);

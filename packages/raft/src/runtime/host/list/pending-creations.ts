@@ -4,6 +4,7 @@
  * A proposal whose caller has given up, or whose leader was lost, is *undecided*: it may still commit. This host then proposes a
  * command without effect. Once that command is applied, the earlier proposals have been applied too, or never will be.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { MemberId } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import { submitProposal } from "../../group/requests.js";
@@ -79,6 +80,7 @@ export class PendingCreations {
   }
 
   #endProposal(creation: Creation): void {
+    invariant(creation.proposals > 0, "a proposed creation ends once", creation.name);
     creation.proposals -= 1;
     if (creation.proposals > 0) return;
     this.#byName.delete(creation.name);

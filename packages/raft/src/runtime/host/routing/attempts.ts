@@ -1,4 +1,5 @@
 /** Sends the attempts of this host's calls to other hosts, matches the replies, and notices the attempts that will get none. */
+import { invariant } from "../../../core/invariants.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import { isSameProcess } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
@@ -44,13 +45,15 @@ export class Attempts {
 
   /** The host must be up. */
   send(owner: AttemptOwner, host: MemberId, request: RoutedRequest, now: Micros, timeout: Micros): Attempt {
-    const hello = this.#root.hostProcess.peers.helloOf(host) as Hello;
+    const hello = this.#root.hostProcess.peers.helloOf(host);
+    invariant(hello !== null, "an attempt goes to a connected host", host);
     const requestId = this.#root.running?.driver.newRequestId() ?? 0;
     // Only `withdraw` removes a request from the outbox, which thus knows whether it has left.
     const unsent = this.#outbox.send(host, hello, { kind: "routedCall", requestId, timeout, request }, NEVER);
     const attempt = { owner, requestId, host, hello, request, unsent };
     const pending = this.#byHost.get(host) ?? { attempts: new Map(), upAt: now };
     this.#byHost.set(host, pending);
+    invariant(!pending.attempts.has(requestId), "a reply matches one attempt", host);
     pending.attempts.set(requestId, attempt);
     return attempt;
   }

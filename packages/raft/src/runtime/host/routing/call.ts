@@ -4,6 +4,7 @@
  *
  * A command has at most one attempt that may take effect, and the outcome of its error is that of this attempt.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import { RaftError, type RaftErrorCode } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
@@ -156,6 +157,8 @@ export class Call implements AttemptOwner {
     if (now >= this.#expiresAt) return this.giveUp("timeout");
     const host = chooseHost(candidates.of(record, this.#located), this.#tried, candidates.stateOf);
     if (host === null) return this.#endRound(record);
+    const isIdle = this.#local === null && this.#remote === null && !this.#isSettled;
+    invariant(isIdle || this.#kind !== "command", "a routed command has one live attempt", record.name);
     const { operation, message, caller, previous } = this.request;
     const request = { group: record.group, operation, message, caller, seen: previous?.seen ?? null };
     const left = this.#kind === "watch" ? electionTimeouts(root, HOLD_TIMEOUTS) : this.#expiresAt - now;

@@ -2,6 +2,7 @@
  * Runs routed requests on this host's replicas, for its own callers and for other hosts alike, so that both get the same results
  * and errors. It never routes a request further. What a replica cannot serve is refused or given back as `not-executed`.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import { missingCode, type NamedCalls, namedCallsOf } from "../../api/named-calls.js";
@@ -109,6 +110,7 @@ export class LocalReplicas {
       return void this.#early.set(request.group, (this.#early.get(request.group) ?? new Set()).add(serving));
     this.#forgetEarly(serving);
     if (node instanceof RaftError) return this.#finish(serving, node, null);
+    invariant(serving.node === null, "a routed request reaches one replica, once", node.name ?? "");
     serving.node = node;
     if (request.operation === "command") this.#propose(serving, node, request.message, expiresAt - now, this.#settleCommand);
     else this.#query(serving, node, request.seen?.index ?? null, true);

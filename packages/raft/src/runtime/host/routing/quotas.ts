@@ -1,4 +1,5 @@
 /** The limits on pending routed calls. A host has one set for the calls that it makes, and one for those that it serves. */
+import { invariant } from "../../../core/invariants.js";
 import type { RaftError } from "../../api/errors.js";
 import type { NodeOptions } from "../../api/options.js";
 import { notExecuted } from "../../group/outcomes.js";
@@ -46,6 +47,7 @@ export class Quotas<Holder> {
       this.#held.set(holder, held);
     }
     add(held, what, bytes, sign);
+    invariant(held[what] >= 0 && held.bytes >= 0, "a quota releases only what it holds", what);
     add(this.#total, what, bytes, sign);
     if (held.calls + held.watches === 0) this.#held.delete(holder);
   }

@@ -5,6 +5,7 @@
  * outbox.ts). That host (incoming-calls.ts) runs the request on its replica (local-replicas.ts), as the caller's own host would.
  * This file admits and counts the calls, connects those parts, and lets the calls in flight finish when the host closes.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
@@ -90,7 +91,8 @@ export class Routing {
 
   readonly #ended = (call: Call, error: RaftError | null, result: ProposeResult | null): void => {
     const { request } = call;
-    this.#calls.delete(call);
+    const wasPending = this.#calls.delete(call);
+    invariant(wasPending, "a routed call ends once", request.name);
     this.#quotas.count(request.name, quotaOf(request), request.message.length, -1);
     this.#count(request, error);
     call.settle(error, result, call.record);
