@@ -123,6 +123,9 @@ join: true.
 
 const FORCE_ADD_OPTION = "add voters even if the only initial member runs without --join";
 const FORCE_OPTION = "on a host: remove a host even if one of the groups loses its quorum";
+const FORCE_GROUP_OPTION = "on a host: like --force, but give up only this group; repeat it for more";
+
+const appended = (name: string, names: readonly string[] = []): readonly string[] => [...names, name];
 
 function addMember(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
   const member = program
@@ -145,6 +148,7 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
     .action((address: string, args: AddArgs) => act(args, addChange(address, args)));
   sub("remove <name...>", "Remove members in a single change.")
     .option("--force", FORCE_OPTION)
+    .option("--force-group <name>", FORCE_GROUP_OPTION, appended)
     .action((names: string[], args: MemberArgs) => act(args, namesChange("remove", names)));
   sub("replace", "Replace members in a single change. The old members are removed when the new ones become voters.")
     .requiredOption("--remove <names>", "the members to remove: a,b,…")
@@ -154,6 +158,7 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
       "on a host: replace one host in every local group, with --add or else the host with the fewest replicas; the timeout applies to each group",
     )
     .option("--force", `${FORCE_ADD_OPTION}; ${FORCE_OPTION}`)
+    .option("--force-group <name>", FORCE_GROUP_OPTION, appended)
     .action((args: ReplaceArgs) => act(args, replaceChange(args)));
   addConnection(member.command("retire <name>"))
     .description("On a host with placement: move all groups off a host, alive or dead, and then remove it.")

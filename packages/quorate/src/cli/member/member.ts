@@ -68,7 +68,7 @@ async function requestsFor(settings: MemberSettings): Promise<MemberRequests> {
   const node = await NodeClient.find(settings, "http").catch((error: unknown) => {
     throw noEndpoint(settings, `${directory}: ${describeCallFailure(error)}`);
   });
-  return node === null ? storeRequests(new MemberAccess(settings), force) : nodeRequests(node, directory, { force });
+  return node === null ? storeRequests(new MemberAccess(settings), force === true) : nodeRequests(node, directory, { force });
 }
 
 const NOTHING_HEARD = "no response yet";

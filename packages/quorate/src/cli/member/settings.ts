@@ -8,6 +8,7 @@ import { checkPeerAddress, parseWhole, shown } from "../parsing/values.js";
 export interface MemberArgs extends ConnectionArgs {
   readonly timeoutMs?: string;
   readonly force?: true;
+  readonly forceGroup?: readonly string[];
   readonly allGroups?: true;
   readonly json?: true;
 }
@@ -48,7 +49,7 @@ export interface MemberSettings extends Connection {
   readonly retirement?: Retirement;
   /** Takes the place of `change`. */
   readonly rebuild?: Rebuild;
-  readonly force?: true;
+  readonly force?: true | readonly string[];
   readonly allGroups?: true;
   /** Print only the final member list, as JSON. */
   readonly json?: true;
@@ -64,7 +65,8 @@ export function memberSettings(args: MemberArgs, change: WantedMemberChange | nu
     ...connectionOf(args),
     timeoutMs: args.timeoutMs === undefined ? usual : parseWhole("--timeout-ms", args.timeoutMs, 1, MAX_TIMEOUT_MS),
     change,
-    ...(args.force === true && { force: true }),
+    // With both flags, the narrower one holds.
+    ...((args.forceGroup ?? args.force) !== undefined && { force: args.forceGroup ?? true }),
     ...(args.allGroups === true && { allGroups: true }),
     ...(args.json === true && { json: true }),
   };

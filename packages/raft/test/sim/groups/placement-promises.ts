@@ -69,10 +69,19 @@ export class PlacementPromises {
     return [...this.#histories.values()].filter(({ name }) => !this.#doomed.has(name));
   }
 
-  /** `isExcused` if the cluster has warned that it went ahead without the leader of some group. */
-  retired(host: MemberId, isExcused: boolean): void {
+  /** A host has left group 0 without `force`. `isOut` tells which replicas have not been running since its departure was requested. */
+  departed(host: MemberId, isOut: (id: MemberId, group: string) => boolean): void {
+    for (const { name, configurations, committedIndex } of this.#live) {
+      const runs = (id: MemberId): boolean => !this.lost.has(id) && !isOut(id, name);
+      const isStopped = (members: Members): boolean =>
+        hasQuorum(members, runs) && !hasQuorum(members, (id) => runs(id) && id !== host);
+      const committed = configurations.filter(({ index }) => index === committedIndex);
+      if (committed.length > 0 && committed.every(isStopped)) this.#complain(`${name} could serve until ${host} left`);
+    }
     this.lost.add(host);
-    if (isExcused) return;
+  }
+
+  retired(host: MemberId): void {
     this.#retired.add(host);
     for (const { name, configurations, committedIndex } of this.#live) {
       // An entry that was overwritten can have the same index as the committed one.
@@ -99,6 +108,10 @@ export class PlacementPromises {
     const missing = this.#acknowledged.get(group)?.filter((value) => !values.includes(value)) ?? [];
     if (missing.length > 0) this.#complain(`${group} has lost the acknowledged writes ${missing.join()}`);
   }
+}
+
+function hasQuorum({ voters, votersOutgoing }: Members, counts: (id: MemberId) => boolean): boolean {
+  return [voters, votersOutgoing].every((half) => half.length === 0 || 2 * half.filter(counts).length > half.length);
 }
 
 function membersOf({ voters, votersOutgoing, learners }: Members): readonly MemberId[] {

@@ -1,5 +1,5 @@
 /**
- * A cluster with placement, whose operator adds, retires and replaces hosts at random, while programs create, restore, remove and write
+ * A cluster with placement, whose operator adds, retires, removes and replaces hosts at random, never with `force`, while programs create, restore, remove and write
  * to groups, and faults strike. A host is lost for good only if every group can survive that. A run has three parts:
  *
  * 1. The random steps.
@@ -10,6 +10,7 @@ import type { Configuration, MemberId } from "../../../src/core/index.js";
 import { NO_CONFIGURATION } from "../../../src/core/membership/configuration.js";
 import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
 import { submitChange, submitProposal } from "../../../src/runtime/group/requests.js";
+import { removalsIn } from "../../../src/runtime/host/departures/marks.js";
 import { listOf, placementOf } from "../../../src/runtime/host/host-view.js";
 import type { RaftError } from "../../../src/runtime/index.js";
 import { memberName } from "../../../src/runtime/member-id.js";
@@ -29,7 +30,19 @@ const BACKUP_COMMANDS = 12;
 const BACKUP = backupWith(BACKUP_COMMANDS);
 
 /** How often each kind of step is drawn. Each run omits some of the faults. */
-const WORK = { write: 30, create: 5, remove: 1, restore: 2, add: 6, retire: 4, withdraw: 1, dropLost: 3, startAll: 12, heal: 6 };
+const WORK = {
+  write: 30,
+  create: 5,
+  remove: 1,
+  restore: 2,
+  add: 6,
+  retire: 4,
+  drop: 3,
+  withdraw: 1,
+  dropLost: 3,
+  startAll: 12,
+  heal: 6,
+};
 const FAULTS = {
   lose: 2,
   wipe: 2,
@@ -42,11 +55,23 @@ const FAULTS = {
   storm: 1,
   reset: 2,
   fillDisk: 1,
+  failMachine: 4,
 };
 type Kind = keyof typeof WORK | keyof typeof FAULTS;
 
 /** What runs must achieve, or they would prove little. */
-export const ACHIEVEMENTS = ["written", "created", "restored", "added", "retired", "withdrawn", "lose", "wipe"] as const;
+export const ACHIEVEMENTS = [
+  "written",
+  "created",
+  "restored",
+  "added",
+  "retired",
+  "withdrawn",
+  "dropped",
+  "failMachine",
+  "lose",
+  "wipe",
+] as const;
 
 export class RandomPlacement {
   readonly timeline: string[] = [];
@@ -61,6 +86,12 @@ export class RandomPlacement {
   readonly #admitted = new Set<MemberId>();
   /** Each host's ID, once it is known. */
   readonly #ids = new Map<string, MemberId>();
+  /** When the departure of each host was first requested, and whether any request was a removal instead of a retirement. */
+  readonly #departures = new Map<MemberId, { readonly since: number; readonly mayBeRemoved: boolean }>();
+  /** The replicas whose state machines throw, as "host number". */
+  readonly #failing = new Set<string>();
+  /** Since when each host, and each replica as "host group", has not been running. */
+  readonly #outSince = new Map<string, number>();
   readonly #unfinishedRestores = new Set<string>();
   readonly #groups: string[] = [];
   #nextValue = 100;
@@ -68,14 +99,17 @@ export class RandomPlacement {
   constructor(seed: number) {
     const random = new SeededRandom(seed, 11);
     this.#random = random;
-    const replicas = random.chance(650) ? 3 : 5;
+    const replicas = pick(random, [1, 2, 3, 3, 4, 5]);
     const zones = pick(random, [2, 3, NAMES.length]);
-    const initial = replicas + random.below(3);
+    const initial = Math.max(replicas, 3) + random.below(3);
     this.#replicas = replicas;
     this.#zoneOf = (name) => `zone-${NAMES.indexOf(name) % zones}`;
     this.#world = new PlacedHosts(NAMES.slice(0, initial), NAMES.slice(initial), {
       seed,
       each: (name) => ({ placement: { replicas, zone: this.#zoneOf(name) } }),
+      applied: (host, group) => {
+        if (this.#failing.has(`${host} ${group}`)) throw new Error("the database is corrupt");
+      },
       happened: (_host, record, event) => this.#promises.happened(record, event),
     });
     this.#faults = new HostFaults(this.#world, (kind, text) => this.#note(kind, text));
@@ -124,7 +158,31 @@ export class RandomPlacement {
       const list = listOf(host.root);
       if (list !== "notStarted") for (const record of list.groups) this.#promises.listed(record);
     }
-    for (const id of this.#members) this.#admitted.add(id);
+    const members = this.#members;
+    for (const id of members) this.#admitted.add(id);
+    for (const [id, { since, mayBeRemoved }] of this.#departures) {
+      if (members.includes(id) || !this.#departures.delete(id)) continue;
+      const isOut = (key: string): boolean => (this.#outSince.get(key) ?? since) < since;
+      this.#promises.departed(id, (voter, group) => isOut(memberName(voter)) || isOut(`${memberName(voter)} ${group}`));
+      if (!mayBeRemoved) this.#promises.retired(id);
+    }
+    this.#observeOutages();
+  }
+
+  #observeOutages(): void {
+    const out = this.#world.hosts.flatMap(({ name, clock, host }) =>
+      clock.isAlive ? [...host.groups].flatMap(({ node }) => (node.state === "failed" ? `${name} ${node.name}` : [])) : name,
+    );
+    for (const key of this.#outSince.keys()) if (!out.includes(key)) this.#outSince.delete(key);
+    for (const key of out) if (!this.#outSince.has(key)) this.#outSince.set(key, this.#world.now);
+  }
+
+  /** A call names a host, so it can reach a successor of the one that was meant. */
+  #requestDeparture(name: string, isRemoval: boolean): void {
+    for (const id of this.#members.filter((each) => memberName(each) === name)) {
+      const { since = this.#world.now, mayBeRemoved = false } = this.#departures.get(id) ?? {};
+      this.#departures.set(id, { since, mayBeRemoved: mayBeRemoved || isRemoval });
+    }
   }
 
   #isLost(name: string): boolean {
@@ -160,6 +218,7 @@ export class RandomPlacement {
     else if (kind === "heal") faults.heal();
     else if (kind === "storm") faults.storm(random);
     else if (kind === "lose" || kind === "wipe") this.#lose(member, kind);
+    else if (kind === "failMachine") this.#failMachine(name);
     else if (kind === "kill" || kind === "fillDisk") faults[kind](name);
     else if (kind in FAULTS) faults[kind as "losePower" | "close" | "pause" | "cut" | "isolate" | "reset"](name, random);
     else if (via !== undefined) this.#call(kind, via, member);
@@ -174,6 +233,7 @@ export class RandomPlacement {
     else if (kind === "create") for (let left = 1 + random.below(3); left > 0; left -= 1) this.#create();
     else if (kind === "restore") this.#restore(via);
     else if (kind === "retire") this.#retire(via, member);
+    else if (kind === "drop") this.#drop(via, name, spare);
     else if (kind === "add" && spare !== undefined) this.#changeHosts(via, this.#additionOf(spare), "added");
     else if (kind === "dropLost" && lost !== undefined && random.chance(500)) this.#retire(via, lost);
     else if (kind === "dropLost" && lost !== undefined)
@@ -200,12 +260,30 @@ export class RandomPlacement {
   }
 
   #startAll(): void {
-    for (const { name, clock, refusal } of this.#world.hosts) {
-      if ((clock.isAlive && refusal === null) || this.#isLost(name)) continue;
+    for (const { name, clock, refusal, host } of this.#world.hosts) {
+      const hasFailed = [...host.groups].some(({ node }) => node.state === "failed");
+      if ((clock.isAlive && refusal === null && !hasFailed) || this.#isLost(name)) continue;
       this.#note("startAll", `${name} is restarted`);
       if (clock.isAlive) this.#world.kill(name);
       this.#world.start(name);
     }
+    this.#outSince.clear();
+  }
+
+  /** The replica fails with the next command that it applies, also after a restart, until the faults end. */
+  #failMachine(name: string): void {
+    const { record } = this.#random.pick([...this.#world.at(name).host.groups]) ?? {};
+    if (record === undefined) return;
+    this.#note("failMachine", `the state machine of ${record.name} fails on ${name}`);
+    this.#failing.add(`${name} ${record.group}`);
+    this.#write(record.name);
+  }
+
+  /** Removes or replaces a host, whatever its state. */
+  #drop(via: VirtualHost, name: string, spare: string | undefined): void {
+    const isReplaced = spare !== undefined && this.#random.chance(300);
+    if (isReplaced || this.#members.length > 3)
+      this.#changeHosts(via, { ...(isReplaced && this.#additionOf(spare)), kind: "members", remove: [name] }, "dropped");
   }
 
   #lose(host: MemberId, kind: "lose" | "wipe"): void {
@@ -214,6 +292,8 @@ export class RandomPlacement {
     const unreplaced = this.#members.filter((id) => promises.lost.has(id)).length;
     // A group that is being restored has one voter, and a new one may start with the hosts that are lost.
     if (this.#unfinishedRestores.size > 0 || 2 * (unreplaced + 1) >= this.#replicas || host !== this.#ids.get(name)) return;
+    // A release holds only until the next fault.
+    if (this.#world.hosts.some(({ host }) => removalsIn(host.root).length > 0)) return;
     if (promises.lost.has(host) || !promises.allSurvive(host)) return;
     if (!this.#hostConfigurations.every((members) => promises.survives(members, host))) return;
     this.#note(kind, `${host} is lost with its disk${kind === "wipe" ? ", and restarts with an empty one" : ""}`);
@@ -238,27 +318,18 @@ export class RandomPlacement {
     const { root, removal } = via.host;
     if (root.running?.raft.configuration.members.some(({ id }) => !this.#members.includes(id)) !== false) return;
     const expectedIndex = root.running.raft.configurationIndex;
+    const removed = wanted.kind === "members" ? (wanted.remove ?? []) : [];
+    for (const name of removed) this.#requestDeparture(name, true);
     removal.submit(wanted, { ...CHANGE, expectedIndex }, this.#outcomeOf(kind, `${JSON.stringify(wanted)} through ${via.name}`));
   }
 
   #retire(via: VirtualHost, host: MemberId): void {
     const name = memberName(host);
-    const removals = this.counts.get("removed");
-    const check = (): void => {
-      // The call may have reached a successor, or the operator may have removed the host meanwhile.
-      if (this.#members.includes(host) || this.counts.get("removed") !== removals) return;
-      const warnings = this.#world.hosts.flatMap(({ events }) =>
-        events.flatMap((event) => (event.type === "warning" ? event.message : [])),
-      );
-      const isExcused = warnings.some(
-        (text) => text.startsWith(`retiring ${name} without a leader`) || text.startsWith(`removing ${name} `),
-      );
-      this.#promises.retired(host, isExcused);
-    };
+    this.#requestDeparture(name, false);
     via.host.placer.retire(
       name,
       { timeoutMs: undefined, onProgress: null },
-      this.#outcomeOf("retired", `${host} through ${via.name}`, check),
+      this.#outcomeOf("retired", `${host} through ${via.name}`),
     );
   }
 
@@ -318,6 +389,7 @@ export class RandomPlacement {
     const world = this.#world;
     this.#note("repair", "the faults end");
     this.#faults.heal();
+    this.#failing.clear();
     world.run(10_000);
     this.#startAll();
     world.run(20_000);
@@ -336,7 +408,7 @@ export class RandomPlacement {
       const [spare] = this.#spares;
       if (staged !== null) submitChange(via.host.root, { kind: "cancel" }, CHANGE, this.#outcomeOf("cancelled", "an addition"));
       else if (learners.length > 0) this.#changeHosts(via, { kind: "members", remove: learners.map(memberName) }, "removed");
-      else if (staying.length < this.#replicas + 1 && spare !== undefined)
+      else if (staying.length < Math.max(this.#replicas, 3) + 1 && spare !== undefined)
         this.#changeHosts(via, this.#additionOf(spare), "added");
       else if (lost !== undefined && placed.some(({ id, stage }) => id === lost.id && stage === "active"))
         this.#retire(via, lost.id);
@@ -374,7 +446,8 @@ export class RandomPlacement {
 
   #changeHostsDuringOutage(): void {
     const [world, random] = [this.#world, this.#random];
-    for (let left = (this.#replicas - 1) / 2; left > 0; left -= 1) this.#faults.kill(pick(random, this.#serving).name);
+    for (let left = Math.floor((this.#replicas - 1) / 2); left > 0; left -= 1)
+      this.#faults.kill(pick(random, this.#serving).name);
     world.run(5000);
     const spare = random.pick(this.#spares);
     if (spare !== undefined) this.#changeHosts(this.#operator, this.#additionOf(spare), "added");
