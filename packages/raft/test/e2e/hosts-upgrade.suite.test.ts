@@ -1,4 +1,4 @@
-/** Hosts with many groups are upgraded and downgraded one at a time. In every mix of releases, they must survive a failure. */
+/** Hosts with many groups are upgraded one at a time, and rolled back until the last one is. In every mix of releases, they must survive a failure. */
 import { pathToFileURL } from "node:url";
 import * as current from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
@@ -90,8 +90,12 @@ test.skipIf(OLD_PROGRAM === undefined)(
       () => [...hosts.values()].every((host) => GROUPS.every(({ name }) => host.group(name) !== null)),
       () => "every host to know every group",
     );
-    for (const build of [current, old]) {
-      for (const [at, id] of NAMES.entries()) {
+    for (const [build, ids] of [
+      [current, NAMES.slice(0, -1)],
+      [old, NAMES.slice(0, -1)],
+      [current, NAMES],
+    ] as const) {
+      for (const [at, id] of ids.entries()) {
         await close(id, true);
         await open(id, build);
         await writeAndReadEverywhere();
@@ -104,6 +108,8 @@ test.skipIf(OLD_PROGRAM === undefined)(
         await writeAndReadEverywhere();
       }
     }
+    await close("a", true);
+    await expect(open("a", old)).rejects.toThrow("has format 4");
   },
   300_000,
 );
@@ -198,6 +204,53 @@ test.skipIf(OLD_PROGRAM === undefined)(
     await expectWrites();
   },
   300_000,
+);
+
+test.skipIf(OLD_PROGRAM === undefined).for(["this build", "the other build"])(
+  "hosts are retired and removed, and groups are removed, in a cluster of both releases that is led by %s",
+  { timeout: 300_000 },
+  async (leading) => {
+    const { old, hosts, open, close } = await setUp();
+    const hostOf = (id: string) => present(hosts.get(id), id);
+    const placement = { replicas: 3 };
+    await Promise.all(
+      NAMES.map((id) =>
+        open(id, id === "a" ? current : old, { placement, priority: id === (leading === "this build" ? "a" : "b") ? 100 : 1 }),
+      ),
+    );
+    const canary = hostOf("a");
+    for (const id of ["e", "f"]) {
+      const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+      await open(id, current, { address, join: true, placement, priority: 1 });
+      await retrying(() => canary.membership.add({ name: id, address }, LONG_TIMEOUT));
+    }
+    for (const { name } of GROUPS) {
+      await canary.createGroup(name, LONG_TIMEOUT);
+      await retrying(() => canary.route(name).propose(Uint8Array.of(7)));
+    }
+    await until(
+      () => canary.status().host.leader?.name === (leading === "this build" ? "a" : "b"),
+      () => "the preferred host to lead group 0",
+    );
+
+    await Promise.all(["d", "e"].map((id) => canary.retire(id, { timeoutMs: 120_000 })));
+    await expect(canary.membership.remove(["c", "f"], LONG_TIMEOUT)).rejects.toMatchObject({ reason: "groupsStranded" });
+    await close("f", false);
+    await retrying(() => canary.membership.remove("f", LONG_TIMEOUT));
+    await canary.removeGroup("tenant-0", LONG_TIMEOUT);
+
+    await close("a", true);
+    await open("a", old, { placement });
+    await until(
+      () => hostOf("a").status().placement?.settled === true,
+      () => `the groups to move: ${JSON.stringify(hostOf("a").status().placement)}`,
+    );
+    expect(hostOf("a").group("tenant-0")).toBeNull();
+    for (const { name } of GROUPS.slice(1))
+      expect(
+        await retrying(() => present(hostOf("a").group(name) ?? undefined, name).read((machine) => machine.values())),
+      ).toEqual([7]);
+  },
 );
 
 test.skipIf(OLD_PROGRAM === undefined).for(["this build", "the other build"])(

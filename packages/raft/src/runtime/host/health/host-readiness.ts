@@ -11,9 +11,9 @@ import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf }
 import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "../lifecycle/descriptor-reserve.js";
 
 /** Replicas that stay without a leader are given up on once no other has caught up for this many election timeouts. */
-const PATIENCE_TIMEOUTS = 10;
+const LEADERLESS_TIMEOUTS = 10;
 /** The same limit for a replica whose leader may be on an unreachable host. */
-const LONG_PATIENCE_TIMEOUTS = 60;
+const UNREACHABLE_TIMEOUTS = 60;
 const MAX_READS = 128;
 const POLL_MICROS = 10_000;
 
@@ -106,8 +106,8 @@ export class HostReadiness {
   #skipLeaderless(pending: Set<Group>): void {
     const { root } = this.#host;
     const waited = root.clock.now() - this.#progressAt;
-    if (waited <= electionTimeouts(root, PATIENCE_TIMEOUTS)) return;
-    const skipsAll = waited > electionTimeouts(root, LONG_PATIENCE_TIMEOUTS);
+    if (waited <= electionTimeouts(root, LEADERLESS_TIMEOUTS)) return;
+    const skipsAll = waited > electionTimeouts(root, UNREACHABLE_TIMEOUTS);
     for (const group of pending) if (skipsAll || !this.#mayMissLeader(group)) pending.delete(group);
   }
 
