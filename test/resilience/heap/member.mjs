@@ -45,7 +45,8 @@ async function observe() {
     );
   // A restore can block the thread until the leader drops its connection. A session retries if that loses the response.
   await (await node.openSession(PATIENCE)).propose(command(0), PATIENCE);
-  const records = await node.read(({ state }) => state.size, PATIENCE);
+  // After an abandoned migration, only a rollback can read the state.
+  const records = seen.has("abandoned") ? null : await node.read(({ state }) => state.size, PATIENCE);
   clearInterval(application);
   await node.close();
   console.log(JSON.stringify({ seen: [...seen], records }));

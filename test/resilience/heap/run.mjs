@@ -88,6 +88,12 @@ async function prepare({ work, kind, stateMib }) {
   return { folder, records, index };
 }
 
+/** @param {string} folder @param {Scenario["kind"]} kind */
+async function recordsAfterRollback(folder, kind) {
+  const leader = await openRaftNode({ ...optionsOf(folder, "leader"), stateMachine: machineOf(kind).stateMachine });
+  return await leader.read(({ state }) => state.size, PATIENCE).finally(() => leader.close());
+}
+
 /** @param {string} runtime @param {Scenario} scenario @param {Awaited<ReturnType<typeof prepare>>} stored */
 async function check(runtime, scenario, stored) {
   const folder = join(root, "running");
@@ -123,9 +129,9 @@ async function check(runtime, scenario, stored) {
         timeout: PATIENCE.timeoutMs,
       },
     );
-    /** @type {{ seen: string[], records: number }} */
+    /** @type {{ seen: string[], records: number | null }} */
     const { seen, records } = JSON.parse(stdout);
-    if (work !== "grow") assert.equal(records, stored.records);
+    if (work !== "grow") assert.equal(records ?? (await recordsAfterRollback(folder, kind)), stored.records);
     assert((must === undefined || seen.includes(must)) && !never.some((each) => seen.includes(each)), `it printed ${stdout}`);
   } finally {
     await leader?.close();

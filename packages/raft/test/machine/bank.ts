@@ -18,10 +18,11 @@ function release(version: 1 | 2 | 3, { holdAtVersion, isBroken }: { holdAtVersio
     Object.assign(state, { balance: state.balance * 100, isInCents: true });
     if (isBroken) throw new Error("a bug in the migration");
   };
+  const initial: Bank = { balance: 0, deposits: new Set(), ...(version > 1 && { notes: [] }) };
   const definition = defineMachine({
     version,
     holdAtVersion,
-    initial: { balance: 0, deposits: new Set(), ...(version > 1 && { notes: [] }) } as Bank,
+    initial,
     migrations: { ...(version > 1 && { 2: (state: Bank) => (state.notes = []) }), ...(version > 2 && { 3: toCents }) },
     events: {} as { announced: number },
     commands: {

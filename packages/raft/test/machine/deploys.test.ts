@@ -117,7 +117,8 @@ describe("leadership", () => {
   test("a canary cannot migrate a group of two", async () => {
     const { cluster, deploy, deposit } = await start(withNotes, 2);
     await deploy(cents, "b");
-    await cluster.node("a").close();
+    // The pending command keeps `a` running for long enough to commit a migration.
+    await Promise.all([expect(deposit("a")).rejects.toMatchObject({ code: "closed" }), cluster.node("a").close()]);
     await expect(deposit("b")).rejects.toMatchObject({ outcome: "not-executed" });
     await cluster.restart("a");
     await cluster.leader();
@@ -203,7 +204,7 @@ describe("reads of a member that is ahead", () => {
   function ahead(migration: (this: { timers(): unknown }, state: State) => unknown): DefinedMachine<State> {
     const definition = { initial: { old: [1] } as State, commands: { noop() {} } };
     const old = new LocalLeader(defineMachine({ ...definition, version: 1 })).settle();
-    return restored(defineMachine({ ...definition, version: 2, migrations: { 2: migration as never } }), old.machine);
+    return restored(defineMachine({ ...definition, version: 2, migrations: { 2: migration } }), old.machine);
   }
 
   test.each<[string, (state: State) => unknown]>([
@@ -265,9 +266,11 @@ describe("a key that only initial has", () => {
     storesNaN: (state: State) => (state.total = Number.NaN),
     claims: (state: State, text: string) => (state.name ??= text),
   };
+  const before: State = { total: 0, stats: {} };
+  const after: State = { total: 0, name: "", rate: 2, stats: { visits: 0 }, log: [] };
   const deployed = (version: number) =>
-    createTestMachine(defineMachine({ version: 1, initial: { total: 0, stats: {} } as State, commands })).deploy(
-      defineMachine({ version, initial: { total: 0, name: "", rate: 2, stats: { visits: 0 }, log: [] } as State, commands }),
+    createTestMachine(defineMachine({ version: 1, initial: before, commands })).deploy(
+      defineMachine({ version, initial: after, commands }),
     ).client;
 
   test.each(["increments", "multiplies", "concatenates", "pushes"] as const)("fails a command that %s it", async (name) => {

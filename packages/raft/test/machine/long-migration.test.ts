@@ -70,7 +70,7 @@ test("the log, the status and the errors of waiting calls name a migration", () 
   ]);
 });
 
-test("a process gives up after two elections, serves commands again, and tries again after a restart", () => {
+test("a process gives up after two elections, responds to commands again, and tries again after a restart", () => {
   const { cluster, status, versions, restart, call, leader, nextAttempt, depose } = deploy(20);
   for (let attempts = 1; nextAttempt(); attempts += 1) {
     expect(attempts).toBeLessThanOrEqual(2 * NAMES.length);

@@ -15,11 +15,10 @@ afterEach(() => void vi.restoreAllMocks());
 
 const range = (length: number, first = 1): number[] => Array.from({ length }, (_, index) => first + index);
 
-const counterOf = (version: number, onAdd = (): void => undefined) =>
+const counterOf = (onAdd = (): void => undefined) =>
   defineMachine({
-    version,
+    version: 1,
     initial: { count: 0, rung: [] as string[], queue: range(300, -299).map((id) => ({ id, next: id + 1 })) },
-    migrations: version === 1 ? {} : { 2: (state: { rung: string[] }) => void state.rung.push("migrated") },
     limits: { timers: 2 },
     commands: {
       /** Returns the new count only if a long queue, which keeps moving, agrees with it. */
@@ -43,7 +42,7 @@ const counterOf = (version: number, onAdd = (): void => undefined) =>
       },
     },
   });
-const counter = counterOf(1);
+const counter = counterOf();
 const add = counter.prepare("add");
 
 /** Calls `call` every 5 ms, so that the log is never fully applied. */
@@ -105,7 +104,7 @@ test.each([
 test("a batch that takes several turns sees each entry once, although some are applied meanwhile", () => {
   const random = new SeededRandom(1);
   const cluster: VirtualNodes = new VirtualNodes(["a", "b", "c"], {}, (name) => ({
-    stateMachine: counterOf(1, () => {
+    stateMachine: counterOf(() => {
       if (!random.chance(200)) return;
       cluster.node(name).clock.jump(10_000);
       cluster.node(name).clock.takes(500);

@@ -2,7 +2,7 @@
  * Rolling deploys on hosts, whose groups migrate independently, with routes, watches and the balancer. In the model, each call runs on
  * the state version of its code, so every statement shows $5 per deposit.
  */
-import { expect, test } from "vitest";
+import { assert, expect, test } from "vitest";
 import type { RaftError, RaftHost, RaftNode } from "../../../src/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { brokenCents, cents, DEPOSIT, dollars, heldCents, type Release, withNotes } from "../../machine/bank.js";
@@ -36,7 +36,7 @@ class Deploys {
       for (const [host, { signal }] of this.#clients) this.#call(host, this.random.pick(GROUPS) as string, signal);
       await this.fleet.pass(200);
     }
-    expect(this.#wrong).toEqual([]);
+    assert.deepEqual(this.#wrong, []);
   }
 
   async stop(host: string, crashes: boolean): Promise<void> {
@@ -54,7 +54,8 @@ class Deploys {
       this.releases.set(host, release);
       this.fleet.start(host);
       const isReady = (): boolean => this.fleet.at(host).opened && this.#api(host).readiness().ready;
-      for (const end = this.fleet.now + 70; !isReady(); await this.pass(200)) expect(this.fleet.now).toBeLessThan(end);
+      for (const end = this.fleet.now + 70; !isReady(); await this.pass(200))
+        assert(this.fleet.now < end, `${host} is not ready`);
       this.#startClients(host);
       await this.pass(this.random.below(2000));
     }
@@ -80,10 +81,11 @@ class Deploys {
     for (const group of GROUPS) {
       const stored = new Set(await this.fleet.settled(cents.at(this.#api(host).route(group)).deposits()));
       for (const [id, call] of this.#outcomes)
-        if (call.group === group && call.outcome !== "unknown") expect(stored.has(id)).toBe(call.outcome === "executed");
-      expect(stored.size).toBeGreaterThan(10);
+        if (call.group === group && call.outcome !== "unknown")
+          assert.equal(stored.has(id), call.outcome === "executed", `deposit ${id}`);
+      assert.isAbove(stored.size, 10);
     }
-    expect(this.#wrong).toEqual([]);
+    assert.deepEqual(this.#wrong, []);
   }
 
   #api(host: string): RaftHost<ReturnType<Release>> {
@@ -180,3 +182,25 @@ test.each(seeds)(
     await deploys.finish();
   },
 );
+
+test("a leader with peer protocol 14, which cannot say that it is closing, does not get the leadership back", async () => {
+  let others = withNotes;
+  const each = (host: string) => ({ stateMachine: (host === "a" ? withNotes : others) as never });
+  const fleet = new Fleet("abc", 1, { each, older: new Set(["a"]) });
+  const nodeOn = (host: string) => fleet.api(host).group("g0") as RaftNode<ReturnType<Release>>;
+  fleet.transfer("a", "g0", "a");
+  others = cents;
+  for (const host of "bc") {
+    fleet.close(host);
+    fleet.start(host);
+    fleet.run(2000);
+    // It hands the leadership back, and knows the code of `a` from then on.
+    fleet.transfer("a", "g0", host);
+    fleet.run(2000);
+  }
+  const [node, { currentTerm }] = [nodeOn("a"), nodeOn("a").status()];
+  // The pending command keeps the replica running after it has handed over.
+  await fleet.settled(Promise.allSettled([withNotes.client(node).deposit(1), node.close()]));
+  expect(await fleet.settled(cents.client(nodeOn("b")).deposit(2))).toMatchObject({ version: 3 });
+  expect(nodeOn("b").status().currentTerm).toBe(currentTerm + 1);
+});

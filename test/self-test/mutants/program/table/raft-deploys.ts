@@ -69,6 +69,13 @@ export const DEPLOYS: readonly Mutant[] = [
       caughtBy: { file: "sim/versioned/hosts" },
     },
     {
+      id: "VD20",
+      title: "leadership returns to a closing leader of release 0.13.0",
+      find: "this.#lastLeader = to;",
+      replace: "",
+      caughtBy: { file: "sim/versioned/hosts", test: "a leader with peer protocol 14" },
+    },
+    {
       id: "VD11",
       title: "reads on a follower do not learn that the migration has failed",
       find: "if (from === this.#raft.leaderId) this.#failure",
