@@ -125,6 +125,7 @@ const GROUP_LAYERS = {
     "status",
     "online-backup",
     "sessions",
+    "waiting-reads",
     "requests",
   ],
   startup: ["start-group", "state-loader"],

@@ -6,7 +6,7 @@
  * turn. Any other call is detached from its caller here.
  */
 
-import { submitWaitingQuery } from "../group/machine/waiting-reads.js";
+import { submitWaitingQuery } from "../group/waiting-reads.js";
 import "../api/dispose-symbols.js";
 import { RaftError } from "../api/errors.js";
 import { invalid, shown } from "../api/given-options.js";

@@ -1,6 +1,6 @@
 /** Runs a workload's `program` beside each node, once the node is open. */
 
-import { submitWaitingQuery } from "../../runtime/group/machine/waiting-reads.js";
+import { submitWaitingQuery } from "../../runtime/group/waiting-reads.js";
 import type { NodeHost, StateMachine } from "../../runtime/index.js";
 import type { CheckedMachine } from "../checks/apply-order-checker.js";
 import type { Cluster, Observer } from "../cluster.js";

@@ -90,7 +90,7 @@ export const DEPLOYS: readonly Mutant[] = [
       replace: "return { value };",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/machine/waiting-reads.ts", "machine/deploys", [
+  ...bugsIn("packages/raft/src/runtime/group/waiting-reads.ts", "machine/deploys", [
     {
       id: "VD13",
       title: "reads that wait for a migration crowd out the readiness check",

@@ -1,12 +1,12 @@
-/** Makes a read wait for the migration if its member is ahead (succession.ts). A route does not use this, and tries another voter. */
-import type { Micros } from "../../../core/types.js";
-import { RaftError } from "../../api/errors.js";
-import { pendingMigration } from "../../api/executor.js";
-import type { Consistency, ReadOptions } from "../../api/node.js";
-import type { StateMachine } from "../../api/state-machine.js";
-import { notExecuted, type Settle } from "../outcomes.js";
-import type { Read } from "../reads.js";
-import { micros, type Query, type QueryResult, type RequestTarget, submitQuery } from "../requests.js";
+/** Makes a read wait for the migration if its member is ahead (machine/succession.ts). A route does not use this, and tries another voter. */
+import type { Micros } from "../../core/types.js";
+import { RaftError } from "../api/errors.js";
+import { pendingMigration } from "../api/executor.js";
+import type { Consistency, ReadOptions } from "../api/node.js";
+import type { StateMachine } from "../api/state-machine.js";
+import { notExecuted, type Settle } from "./outcomes.js";
+import type { Read } from "./reads.js";
+import { micros, type Query, type QueryResult, type RequestTarget, submitQuery } from "./requests.js";
 
 const NO_INDEX = Number.MAX_SAFE_INTEGER;
 
