@@ -219,14 +219,14 @@ test.skipIf(OLD_PROGRAM === undefined).for(["this build", "the other build"])(
       ),
     );
     const canary = hostOf("a");
+    for (const { name } of GROUPS) {
+      await canary.createGroup(name, LONG_TIMEOUT);
+      await retrying(() => canary.route(name).propose(Uint8Array.of(7)));
+    }
     for (const id of ["e", "f"]) {
       const address = `127.0.0.1:${(await freePorts(1))[0]}`;
       await open(id, current, { address, join: true, placement, priority: 1 });
       await retrying(() => canary.membership.add({ name: id, address }, LONG_TIMEOUT));
-    }
-    for (const { name } of GROUPS) {
-      await canary.createGroup(name, LONG_TIMEOUT);
-      await retrying(() => canary.route(name).propose(Uint8Array.of(7)));
     }
     await until(
       () => canary.status().host.leader?.name === (leading === "this build" ? "a" : "b"),
