@@ -399,7 +399,7 @@ export function createHostApi<Machine extends StateMachine>(
     locate: (name, options) => locateGroup(host, name, options),
     onReplica,
     readiness,
-    membership: membershipApi(host.root, host.removal.submit),
+    membership: membershipApi(host.root, host.changeHosts),
     status: () => ({ host: root.status(), groups: describeGroups(host, closing !== null), placement: host.placer.status() }),
     ...retirementApi(host, warn),
     metrics,

@@ -18,7 +18,7 @@ import type { NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { Group, type HostServices } from "../group/group.js";
 import type { GiveUp, Settle } from "../group/outcomes.js";
-import { submitRead } from "../group/requests.js";
+import { type SubmitChange, submitChange, submitRead } from "../group/requests.js";
 import { GROUP } from "../log/group-log.js";
 import type { Ports } from "../ports.js";
 import type { Directory } from "../process/data-directory.js";
@@ -29,13 +29,14 @@ import { ConfirmedLeaders } from "./departures/confirmed-leaders.js";
 import { Farewell } from "./departures/farewell.js";
 import { HostRemoval } from "./departures/host-removal.js";
 import { MarkGuard } from "./departures/marks.js";
+import { Retirements } from "./departures/retirements.js";
 import { FormatGate } from "./format-gate.js";
 import { GroupCensus } from "./health/group-census.js";
 import { HostReadiness } from "./health/host-readiness.js";
 import { HostWarnings } from "./health/host-warnings.js";
 import { LeaderBalancer } from "./health/leader-balancer.js";
 import { SilenceWatch } from "./health/silence-watch.js";
-import { type HostView, listOf, type Root } from "./host-view.js";
+import { type HostView, hasStarted, listOf, type Root } from "./host-view.js";
 import { DescriptorReserve } from "./lifecycle/descriptor-reserve.js";
 import { type HoldWeakly, holdStrongly } from "./lifecycle/foreign-nodes.js";
 import type { GroupRecord } from "./lifecycle/group-files.js";
@@ -55,6 +56,7 @@ import { knownGroup, locateByName } from "./locating/locate-call.js";
 import type { GroupLocation } from "./locating/location.js";
 import type { PlacementOptions } from "./placement/options.js";
 import { Placer } from "./placement/placer.js";
+import type { Unmoved } from "./placement/status.js";
 import { RebuildCalls } from "./rebuilding/rebuild-calls.js";
 import { RebuildSteps } from "./rebuilding/rebuild-steps.js";
 import { Routing } from "./routing/routing.js";
@@ -78,6 +80,12 @@ export interface GroupHostOptions<Machine extends StateMachine> {
   readonly newRaft?: ((group: number, start: RaftStart) => Raft) | undefined;
 }
 
+interface StartedParts {
+  readonly removal: HostRemoval;
+  readonly retirements: Retirements;
+  readonly balancer: LeaderBalancer | null;
+}
+
 /** A process that hosts multiple groups, with a callback interface. */
 export class GroupHost<Machine extends StateMachine> implements HostView {
   /** Group 0. */
@@ -86,8 +94,6 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly surveys: GroupSurveys;
   readonly locator: GroupLocator;
   readonly routing: Routing;
-  /** Changes the set of hosts. */
-  readonly removal: HostRemoval;
   readonly placer: Placer;
   readonly rebuilds: RebuildCalls;
   readonly formats: FormatGate;
@@ -112,7 +118,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly #restorer: GroupRestorer<Machine>;
   readonly #rebuildSteps: RebuildSteps<Machine>;
   readonly #warnings: HostWarnings;
-  readonly #balancer: LeaderBalancer | null;
+  /** Null until group 0 has started. */
+  #startedParts: StartedParts | null = null;
   /** Null until its first use. */
   #readiness: HostReadiness | null = null;
   /** A removal and `close` can both stop the groups, and the second must wait for the first. */
@@ -168,7 +175,6 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.surveys = new GroupSurveys(this);
     this.locator = new GroupLocator(this, this.surveys);
     this.routing = new Routing(this, { locator: this.locator, knownGroup: (name) => knownGroup(root, local, name) });
-    this.removal = new HostRemoval(this);
     const capacity = new Capacity(this, options.maxGroups);
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
     this.placer = placer;
@@ -177,8 +183,20 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.#rebuildSteps = new RebuildSteps({ root, local, phases, failureOf: (group) => this.#reconciler.failureOf(group) });
     this.rebuilds = new RebuildCalls({ root, formats: this.formats, steps: this.#rebuildSteps });
     this.#warnings = new HostWarnings(this);
-    this.#balancer =
-      options.balanceLeaders === true ? new LeaderBalancer(this, this.#process, (group) => placer.mover.mustMove(group)) : null;
+  }
+
+  /** Null until group 0 has started. The other parts exist before, because a program can already make calls that wait for it. */
+  get #started(): StartedParts | null {
+    const { root, surveys, leaders, formats, farewell, placer } = this;
+    if (this.#startedParts !== null || !hasStarted(root)) return this.#startedParts;
+    const parts = { root, surveys, leaders, formats, farewell };
+    const mustMove = (group: Group): boolean => placer.mover.mustMove(group);
+    this.#startedParts = {
+      removal: new HostRemoval(parts),
+      retirements: new Retirements(parts, placer.announcements),
+      balancer: this.#options.balanceLeaders === true ? new LeaderBalancer(this, this.#process, mustMove) : null,
+    };
+    return this.#startedParts;
   }
 
   /** What the shared directory and connections report to the host. */
@@ -262,8 +280,11 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     if (this.#local.isClosed) return;
     this.formats.tick();
     this.placer.tick();
-    this.removal.tick();
-    this.#balancer?.tick();
+    const started = this.#started;
+    if (started === null) return this.#readiness?.tick();
+    started.retirements.tick();
+    started.removal.tick();
+    started.balancer?.tick();
     this.#reconciler.tick();
     this.#removals.tick();
     this.#confirmations.tick();
@@ -386,6 +407,14 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   get isChecked(): boolean {
     return this.#readiness !== null;
   }
+
+  get retirementBlockers(): readonly Unmoved[] {
+    return this.#startedParts?.retirements.blockers ?? [];
+  }
+
+  /** Changes the set of hosts. Group 0 refuses any change before it has started. */
+  readonly changeHosts: SubmitChange = (...request) =>
+    this.#started === null ? submitChange(this.root, ...request) : this.#started.removal.submit(...request);
 
   readonly create: GroupCalls<Machine>["create"] = (...request) => this.#calls.create(...request);
   readonly remove: GroupCalls<Machine>["remove"] = (...request) => this.#calls.remove(...request);

@@ -1,4 +1,5 @@
 /** What the parts of a host may read of it, and how they name its groups and hosts in messages. */
+import { invariant } from "../../core/invariants.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { memberName } from "../member-id.js";
@@ -12,6 +13,19 @@ import type { Placement } from "./placement/placement.js";
 
 /** This host's replica of group 0, which holds the group list. Its members are the hosts of the cluster. */
 export type Root = Group<GroupList>;
+
+/** Group 0 once its core runs, which it then does until the host stops. Before that, the host knows neither its ID nor the list. */
+export type StartedRoot = Root & { readonly running: NonNullable<Root["running"]> };
+
+export function hasStarted(root: Root): root is StartedRoot {
+  return root.running !== null;
+}
+
+/** For code that is reached only through something that group 0 has provided, such as a read or a listed group. */
+export function started(root: Root): StartedRoot {
+  invariant(hasStarted(root), "a host acts only after group 0 has started", root.options.id);
+  return root;
+}
 
 /** `GroupHost` implements it. */
 export interface HostView {
@@ -39,6 +53,8 @@ export interface HostView {
  * The only way to the group list. There is no list until group 0 has started, and the result is then a string instead of null, so
  * that `?.` and `??` cannot turn it into an empty list. Do not keep the list, because installing a snapshot replaces it.
  */
+export function listOf(root: StartedRoot): GroupList;
+export function listOf(root: Root): GroupList | "notStarted";
 export function listOf(root: Root): GroupList | "notStarted" {
   return root.running === null ? "notStarted" : root.running.runner.machine;
 }

@@ -162,7 +162,7 @@ test("a removed host advises keeping the data of a group that waits for descript
   restart();
   world.run(5000);
   const options = { ...CHANGE, force: true };
-  world.result((done) => world.at("b").host.removal.submit({ kind: "members", remove: ["a"] }, options, done));
+  world.result((done) => world.at("b").host.changeHosts({ kind: "members", remove: ["a"] }, options, done));
   world.run(5000);
   expect(world.at("a").host.root.failure).toContain('keep its data directory until it has been replaced in group "g"');
 });

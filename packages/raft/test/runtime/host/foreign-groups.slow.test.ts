@@ -156,9 +156,9 @@ test.each([false, true])("a host that refuses a group's database does not count 
   if (restarts) world.restart("c");
   world.run(3000);
   expect(world.warnings("c").split("\n").at(-1)).toContain("include the group's id in its path");
-  expect(() =>
-    world.result((done) => world.at("a").host.removal.submit({ kind: "members", remove: ["b"] }, CHANGE, done)),
-  ).toThrow('"g"');
+  expect(() => world.result((done) => world.at("a").host.changeHosts({ kind: "members", remove: ["b"] }, CHANGE, done))).toThrow(
+    '"g"',
+  );
 });
 
 test("a host that cannot write a group's file does not count as its voter", () => {

@@ -103,7 +103,7 @@ test("of two concurrent removals that a group survives only separately, one is r
   world.fill("b", "g", 1, ["b", "c", "d"]);
   const outcomes: unknown[] = [];
   for (const [via = "", name = ""] of ["ac", "ed"])
-    world.at(via).host.removal.submit({ kind: "members", remove: [name] }, CHANGE, (error) => outcomes.push(error?.outcome));
+    world.at(via).host.changeHosts({ kind: "members", remove: [name] }, CHANGE, (error) => outcomes.push(error?.outcome));
   world.until("both calls have ended", () => outcomes.length === 2);
   world.run(5000);
   expect([outcomes.toSorted(), world.values("b", "g")]).toEqual([["not-executed", undefined], [1]]);
@@ -115,7 +115,7 @@ test.each([{ remove: ["c"], add: { name: "d", address: "d:1" } }, { remove: "c",
     const world = new RecoveryWorld("abc");
     world.fill("a", "g", 1);
     const codes: unknown[] = [];
-    world.at("a").host.removal.submit({ kind: "members", ...change } as never, CHANGE, (error) => codes.push(error?.code));
+    world.at("a").host.changeHosts({ kind: "members", ...change } as never, CHANGE, (error) => codes.push(error?.code));
     world.removeHost("c");
     expect(codes).toEqual(["invalidArgument"]);
   },
@@ -133,8 +133,8 @@ test("a removal that is aborted during the check is not executed", () => {
   const world = new RecoveryWorld("abc");
   world.fill("a", "g", 1);
   const outcomes: unknown[] = [];
-  const { removal, root } = world.at("a").host;
-  const abandon = removal.submit({ kind: "members", remove: ["c"] }, CHANGE, (error) => outcomes.push(error?.outcome));
+  const { changeHosts, root } = world.at("a").host;
+  const abandon = changeHosts({ kind: "members", remove: ["c"] }, CHANGE, (error) => outcomes.push(error?.outcome));
   abandon?.(unknownOutcome("aborted", "the signal was aborted"));
   world.run(5000);
   expect([outcomes, root.status().voters]).toEqual([["not-executed"], ["a", "b", "c"]]);
@@ -159,11 +159,11 @@ test("the check waits for the groups that do not fit in a host's first response"
 test("the check asks again if no connection was open at first", () => {
   const world = new RecoveryWorld("abc");
   addGrownGroup(world);
-  const { removal, root } = world.at("a").host;
+  const { changeHosts, root } = world.at("a").host;
   const remove = (): unknown =>
     world.result((done) => {
       const connectionTo = vi.spyOn(root.hostProcess.peers, "connectionTo").mockReturnValue(null);
-      removal.submit({ kind: "members", remove: ["c"] }, CHANGE, done);
+      changeHosts({ kind: "members", remove: ["c"] }, CHANGE, done);
       connectionTo.mockRestore();
     });
   expect(remove).toThrow(expect.objectContaining(STRANDED));
@@ -172,12 +172,12 @@ test("the check asks again if no connection was open at first", () => {
 test("the check ignores late responses to an earlier one", () => {
   const world = new RecoveryWorld("abc");
   addGrownGroup(world);
-  const { removal, root, surveys } = world.at("a").host;
+  const { changeHosts, root, surveys } = world.at("a").host;
   const { raft, driver } = root.running ?? expect.unreachable();
   const late = { kind: "groupsResponse", requestId: driver.newRequestId(), remaining: 0, reports: [] } as const;
   const remove = (): unknown =>
     world.result((done) => {
-      removal.submit({ kind: "members", remove: ["c"] }, CHANGE, done);
+      changeHosts({ kind: "members", remove: ["c"] }, CHANGE, done);
       for (const id of raft.configuration.voters) surveys.received(id, late);
     });
   expect(remove).toThrow(expect.objectContaining(STRANDED));
@@ -201,7 +201,7 @@ test("a removed host logs its removal once, and nothing for the groups that stop
   for (const group of ["one", "two"]) fleet.move("a", group, { remove: "d" });
   const lines: string[] = [];
   logHost(fleet.at("d").host, (level, _fields, message) => void (/warn|error/.test(level) && lines.push(message)));
-  fleet.result((done) => fleet.at("a").host.removal.submit({ kind: "members", remove: ["d"] }, CHANGE, done));
+  fleet.result((done) => fleet.at("a").host.changeHosts({ kind: "members", remove: ["d"] }, CHANGE, done));
   fleet.until("its groups have stopped", () => fleet.node("d", "two").hasStopped);
   fleet.run(1000);
   expect(lines.filter((line) => /removed from the cluster|stopped|failed/.test(line))).toEqual([

@@ -122,7 +122,7 @@ export class RecoveryWorld extends VirtualHosts {
 
   /** Removes a host through host a, and lets the groups elect new leaders. */
   removeHost(name: string, force: boolean | readonly string[] = false): void {
-    this.result((done) => this.at("a").host.removal.submit({ kind: "members", remove: [name] }, { ...CHANGE, force }, done));
+    this.result((done) => this.at("a").host.changeHosts({ kind: "members", remove: [name] }, { ...CHANGE, force }, done));
     this.run(5000);
   }
 

@@ -131,9 +131,7 @@ describe("a removal that the group's quorum has not heard of", () => {
     fleet.create("c", "g", ["c"]);
     split(fleet, "c");
     fleet.run(3000);
-    fleet.result((done) =>
-      fleet.at("a").host.removal.submit({ kind: "members", remove: ["c"] }, { ...CHANGE, force: true }, done),
-    );
+    fleet.result((done) => fleet.at("a").host.changeHosts({ kind: "members", remove: ["c"] }, { ...CHANGE, force: true }, done));
     await expect(fleet.settled(fleet.api("a").removeGroup("g"))).rejects.toThrow(
       "removed from the cluster (c) may still be serving",
     );

@@ -315,12 +315,12 @@ export class RandomPlacement {
 
   /** The index keeps a late removal from reaching a successor with the same name. */
   #changeHosts(via: VirtualHost, wanted: WantedChange, kind: string): void {
-    const { root, removal } = via.host;
+    const { root, changeHosts } = via.host;
     if (root.running?.raft.configuration.members.some(({ id }) => !this.#members.includes(id)) !== false) return;
     const expectedIndex = root.running.raft.configurationIndex;
     const removed = wanted.kind === "members" ? (wanted.remove ?? []) : [];
     for (const name of removed) this.#requestDeparture(name, true);
-    removal.submit(wanted, { ...CHANGE, expectedIndex }, this.#outcomeOf(kind, `${JSON.stringify(wanted)} through ${via.name}`));
+    changeHosts(wanted, { ...CHANGE, expectedIndex }, this.#outcomeOf(kind, `${JSON.stringify(wanted)} through ${via.name}`));
   }
 
   #retire(via: VirtualHost, host: MemberId): void {

@@ -124,11 +124,11 @@ export class HostRemoval {
     // `submitChange` refuses the call itself if the host has stopped, or does not know a member.
     if (!root.isUp || !hostsOf(root).some((id) => names.includes(memberName(id)))) return { options, warnings: [] };
     yield* call((done) => submitRead(root, "linearizable", this.#remainingMs(current), done));
-    const { configuration, configurationIndex = 0, commitIndex = 0 } = root.running?.raft ?? {};
+    const { configuration, configurationIndex, commitIndex } = root.running.raft;
     const expectedIndex = options.expectedIndex ?? configurationIndex;
     const leaving = hostsOf(root).filter((id) => names.includes(memberName(id)));
     // With this index, group 0 is certain to refuse the change, even if the one in progress ends first.
-    if (configuration?.staged !== null || isJoint(configuration))
+    if (configuration.staged !== null || isJoint(configuration))
       return { options: { ...options, expectedIndex: configurationIndex }, warnings: [] };
     if (configurationIndex > commitIndex) throw refusalError("changePending", root.leader());
     if (expectedIndex !== configurationIndex) throw refusalError("configurationMoved", root.leader());
@@ -153,8 +153,7 @@ export class HostRemoval {
     const { root, formats } = this.#parts;
     if (current.mark !== null) this.#marks.withdraw(current.mark);
     current.mark = null;
-    const list = listOf(root);
-    if (!(yield* formats.open())) return list === "notStarted" ? 0 : list.knownThrough;
+    if (!(yield* formats.open())) return listOf(root).knownThrough;
     try {
       current.mark = yield* this.#marks.set(leaving, this.#remainingMs(current));
       return current.mark;

@@ -2,7 +2,7 @@
 import type { Index, MemberId } from "../../../core/types.js";
 import { refuseIfStopped } from "../../group/requests.js";
 import { call, type Task } from "../../task.js";
-import { hostsOf, hostsText, listOf, pause, type Root } from "../host-view.js";
+import { hostsOf, hostsText, listOf, pause, type StartedRoot } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import { hasStandIn } from "../list/stand-in.js";
 import type { GroupSurveys, Selection, Survey } from "../locating/group-surveys.js";
@@ -10,7 +10,7 @@ import type { ConfirmedLeaders } from "./confirmed-leaders.js";
 import { type Departure, judgeDeparture, type Standing } from "./verdict.js";
 
 export interface ReleaseParts {
-  readonly root: Root;
+  readonly root: StartedRoot;
   readonly surveys: GroupSurveys;
   readonly leaders: ConfirmedLeaders;
 }
@@ -43,11 +43,10 @@ export class Releases {
     while (root.isUp && leaders.since(this.#markedAt) === null) yield* pause(root);
     const led = yield* this.#survey({ ledSince: this.#markedAt });
     const all = yield* this.#survey("all");
-    const list = listOf(root);
     const hosts = hostsOf(root);
     const standingOf = judgeDeparture(this.#departure, { led, all, hosts });
     const groups: Record<Standing, GroupRecord[]> = { released: [], weakened: [], needed: [], unconfirmed: [] };
-    for (const record of list === "notStarted" ? [] : list.groups) {
+    for (const record of listOf(root).groups) {
       const standing = standingOf(record.group);
       if (standing === "needed") this.#released.delete(record.group);
       else if (standing !== "unconfirmed") this.#released.set(record.group, standing);

@@ -8,23 +8,23 @@ import type { Index, MemberId } from "../../../core/types.js";
 import type { ProposeResult } from "../../api/node.js";
 import { submitProposal } from "../../group/requests.js";
 import { call, type Task } from "../../task.js";
-import { hostsOf, listOf, ownIdOf, type Root } from "../host-view.js";
+import { hostsOf, listOf, type StartedRoot } from "../host-view.js";
 import { encodeMark, encodeUnmark } from "../list/group-list.js";
 
 export class RemovalMarks {
-  readonly #root: Root;
+  readonly #root: StartedRoot;
   /** The marks whose calls are in progress. */
   readonly #held = new Set<Index>();
   /** While a proposal is in flight, a mark may belong to a call that does not know its index yet. */
   #proposals = 0;
 
-  constructor(root: Root) {
+  constructor(root: StartedRoot) {
     this.#root = root;
   }
 
   /** Returns the mark's index, which the caller must pass to `withdraw`. */
   *set(hosts: readonly MemberId[], timeoutMs: number): Task<Index> {
-    const command = encodeMark({ owner: ownIdOf(this.#root) ?? "", hosts });
+    const command = encodeMark({ owner: this.#root.running.raft.id, hosts });
     this.#proposals += 1;
     try {
       const { index } = yield* call<ProposeResult>((done) => submitProposal(this.#root, command, timeoutMs, done));
@@ -48,10 +48,9 @@ export class RemovalMarks {
   /** Called once per heartbeat interval. */
   tick(): void {
     const root = this.#root;
-    const list = listOf(root);
-    if (list === "notStarted" || this.#proposals > 0) return;
-    const leads = root.running?.raft.role === "leader";
-    for (const [index, { owner }] of list.marks)
-      if (owner === ownIdOf(root) ? !this.#held.has(index) : leads && !hostsOf(root).includes(owner)) this.withdraw(index);
+    if (this.#proposals > 0) return;
+    const { id, role } = root.running.raft;
+    for (const [index, { owner }] of listOf(root).marks)
+      if (owner === id ? !this.#held.has(index) : role === "leader" && !hostsOf(root).includes(owner)) this.withdraw(index);
   }
 }

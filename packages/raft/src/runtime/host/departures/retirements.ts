@@ -7,7 +7,7 @@ import type { Index, MemberId, Micros } from "../../../core/types.js";
 import { submitChange } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import { asError, call, runTask, type Task } from "../../task.js";
-import { electionTimeouts, hostsOf, hostsText, placementOf, type Root, revisionOf } from "../host-view.js";
+import { electionTimeouts, hostsOf, hostsText, placementOf, revisionOf, type StartedRoot } from "../host-view.js";
 import type { Announcements } from "../placement/announcements.js";
 import { retiringIn } from "../placement/placement.js";
 import { proposePlacement, withStage } from "../placement/registrar.js";
@@ -31,12 +31,12 @@ interface Findings {
   blockers: readonly Unmoved[];
 }
 
-export interface RetirementParts extends ReleaseParts {
+interface RetirementParts extends ReleaseParts {
   readonly farewell: Farewell;
 }
 
 export class Retirements {
-  readonly #root: Root;
+  readonly #root: StartedRoot;
   readonly #parts: RetirementParts;
   readonly #announcements: Announcements;
   readonly #findings = new Map<MemberId, Findings>();
@@ -56,7 +56,7 @@ export class Retirements {
 
   tick(): void {
     const root = this.#root;
-    const leads = root.running?.raft.role === "leader";
+    const leads = root.isUp && root.running.raft.role === "leader";
     if (!leads || revisionOf(root) !== this.#revision) this.#findings.clear();
     this.#revision = revisionOf(root);
     const hasWork = leads && retiringIn(placementOf(root)).length > 0;
@@ -98,7 +98,7 @@ export class Retirements {
     const { groups, stuck } = backlogOfHost(root, this.#announcements, host);
     if (groups > stuck || !placement?.hosts.some(({ id, stage }) => id === host && stage === "retiring")) return false;
     // The removal would have to wait too, but the retirement could then no longer be withdrawn.
-    const { staged = null } = root.running?.raft.configuration ?? {};
+    const { staged } = root.running.raft.configuration;
     if (staged !== null) {
       const cause = `the addition of ${hostsText(staged.promote)} is still in progress: wait for it, or cancel it with host.membership.cancel`;
       findings.blockers = [cannotRemove(host, cause)];
@@ -115,9 +115,9 @@ export class Retirements {
 
   *#remove(host: MemberId, findings: Findings): Task<void> {
     const root = this.#root;
-    yield* this.#parts.farewell.awaitIdle([host], () => root.running?.raft.role === "leader");
+    yield* this.#parts.farewell.awaitIdle([host], () => root.running.raft.role === "leader");
     // The change names the host, so the index keeps it from reaching a successor with the same name.
-    const expectedIndex = root.running?.raft.configurationIndex ?? null;
+    const expectedIndex = root.running.raft.configurationIndex;
     if (!hostsOf(root).includes(host)) return;
     const options = { expectedIndex, timeoutMs: undefined, onProgress: null, untilCommitted: false };
     try {

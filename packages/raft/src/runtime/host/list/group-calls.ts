@@ -10,7 +10,7 @@ import { deadline, submitProposal, submitRead } from "../../group/requests.js";
 import { call, runTask } from "../../task.js";
 import { isBeingRemoved } from "../departures/marks.js";
 import type { FormatGate } from "../format-gate.js";
-import { listOf, type Root } from "../host-view.js";
+import { listOf, type Root, started } from "../host-view.js";
 import type { HostedGroup, LocalGroups } from "../lifecycle/local-groups.js";
 import type { Placer } from "../placement/placer.js";
 import type { Capacity } from "./capacity.js";
@@ -237,8 +237,7 @@ export class GroupCalls<Machine extends StateMachine> {
   }
 
   get #lastRemoval(): Index {
-    const list = listOf(this.#root);
-    return list === "notStarted" ? 0 : list.lastRemoval;
+    return listOf(started(this.#root)).lastRemoval;
   }
 
   #explain(interruption: NonNullable<Interruption>, group: number): string {

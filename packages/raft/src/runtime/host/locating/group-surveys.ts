@@ -8,7 +8,7 @@ import { type Timer, Timers } from "../../timers.js";
 import type { GroupReport, SurveyNote } from "../../wire/notes.js";
 import { encodeNote, MAX_REPORTS } from "../../wire/payload.js";
 import { DEPARTURE_PROTOCOL } from "../format-gate.js";
-import { electionTimeouts, type HostView, hostsOf, listOf, ownIdOf, revisionOf } from "../host-view.js";
+import { electionTimeouts, type HostView, hostsOf, listOf, revisionOf, started } from "../host-view.js";
 import { reportOf, reportOfLeader, reportOfUnstarted } from "./group-reports.js";
 
 /** The reports of each host that is known to be running. */
@@ -62,16 +62,16 @@ export class GroupSurveys {
 
   /** Starts a survey, which may end before this returns. Group 0 must be running. */
   run(request: Request): void {
-    const { root } = this.#host;
+    const root = started(this.#host.root);
     const hosts = hostsOf(root);
     for (const id of this.replicaCounts.keys()) if (!hosts.includes(id)) this.replicaCounts.delete(id);
     const run: Run = {
       ...request,
-      requestId: root.running?.driver.newRequestId() ?? 0,
+      requestId: root.running.driver.newRequestId(),
       hosts,
       // After this time, a silent host counts as down for its groups too.
       deadline: root.clock.now() + electionTimeouts(root, 1),
-      complete: new Map([[ownIdOf(root) ?? "", this.#ownReports(request.groups)]]),
+      complete: new Map([[root.running.raft.id, this.#ownReports(request.groups)]]),
       partial: new Map(),
       nextRound: this.#timers.create(),
     };

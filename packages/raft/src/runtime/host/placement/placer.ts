@@ -15,7 +15,6 @@ import type { Task } from "../../task.js";
 import type { PlacementNote } from "../../wire/notes.js";
 import { isBeingRemoved, type MarkGuard } from "../departures/marks.js";
 import { RetireCalls, refusal } from "../departures/retire-calls.js";
-import { type RetirementParts, Retirements } from "../departures/retirements.js";
 import { failedReplicasOf, stuckReasonOf } from "../health/failed-replicas.js";
 import { electionTimeouts, type HostView, hostsOf, isHostDown, pause, placementOf, type Root, revisionOf } from "../host-view.js";
 import type { Capacity } from "../list/capacity.js";
@@ -26,14 +25,16 @@ import type { PlacementOptions } from "./options.js";
 import { hostIn, type Placement, retiringIn, takesGroups, votersOf } from "./placement.js";
 import { provisionalPlacement } from "./record-rules.js";
 import { Registrar } from "./registrar.js";
-import { backlogOf, type PlacementStatus, placementStatusOf } from "./status.js";
+import { backlogOf, type PlacementStatus, placementStatusOf, type Unmoved } from "./status.js";
 
 /** How many election timeouts a call waits for the list to record a cluster that has just started, or a host that has just joined. */
 const RECORD_TIMEOUTS = 10;
 /** How many election timeouts a restore waits for a group that cannot grow. */
 const GROWTH_TIMEOUTS = 60;
 
-interface Subject extends HostView, RetirementParts {
+interface Subject extends HostView {
+  /** The groups that hold up a retirement, and that no leader reports. */
+  readonly retirementBlockers: readonly Unmoved[];
   readonly guard: MarkGuard;
   readonly replicaCount: number;
 }
@@ -46,7 +47,6 @@ export class Placer {
   readonly #capacity: Capacity;
   readonly #options: PlacementOptions | null;
   readonly #registrar: Registrar;
-  readonly #retirements: Retirements;
   readonly #calls: RetireCalls;
 
   constructor(host: Subject, hostProcess: ProcessResources, capacity: Capacity, options: PlacementOptions | null) {
@@ -59,7 +59,6 @@ export class Placer {
     this.announcements = announcements;
     this.mover = new Mover(host, hostProcess, capacity, host.guard);
     this.#registrar = new Registrar({ root, announcements, replicas: options?.replicas ?? 0 });
-    this.#retirements = new Retirements(host, announcements);
     this.#calls = new RetireCalls({ root, announcements, recorded: (id) => this.recorded(id) });
   }
 
@@ -83,7 +82,6 @@ export class Placer {
     if (this.mover.revision !== revision) this.announcements.hasten();
     this.announcements.tick();
     this.#registrar.tick();
-    this.#retirements.tick();
   }
 
   status(): PlacementStatus | null {
@@ -106,7 +104,7 @@ export class Placer {
       members: [],
       reason: stuckReasonOf(own, each),
     }));
-    const unmoved = [...this.mover.unmoved(), ...failed, ...this.#retirements.blockers];
+    const unmoved = [...this.mover.unmoved(), ...failed, ...this.#host.retirementBlockers];
     const retiring = retiringIn(placementOf(this.#root));
     return {
       kind: "placement",

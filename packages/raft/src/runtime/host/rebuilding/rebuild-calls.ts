@@ -18,7 +18,18 @@ import { memberName } from "../../member-id.js";
 import { call, runTask, type Task } from "../../task.js";
 import type { RebuildNote, RebuildQuery, RebuildStatus, RebuildStep } from "../../wire/notes.js";
 import type { FormatGate } from "../format-gate.js";
-import { electionTimeouts, hostsOf, hostsText, isRemoved, listOf, ownIdOf, pause, type Root, sendToHost } from "../host-view.js";
+import {
+  electionTimeouts,
+  hostsOf,
+  hostsText,
+  isRemoved,
+  listOf,
+  ownIdOf,
+  pause,
+  type Root,
+  sendToHost,
+  started,
+} from "../host-view.js";
 import { refused } from "../list/group-calls.js";
 import type { RebuildSteps } from "./rebuild-steps.js";
 
@@ -118,7 +129,7 @@ export class RebuildCalls {
   *#repeat(rebuild: Rebuild, { subject, member }: Pick<RebuildQuery, "subject" | "member">): Task<RebuildStatus> {
     const { root, steps } = this.#parts;
     const { name, host, step } = rebuild;
-    const requestId = root.running?.driver.newRequestId() ?? 0;
+    const requestId = started(root).running.driver.newRequestId();
     const query: RebuildQuery = { kind: "rebuildQuery", requestId, subject, member, step };
     const responses: Responses = {};
     this.#responses.set(requestId, responses);

@@ -4,7 +4,7 @@ import type { MemberId, Micros } from "../../../core/types.js";
 import { isSameProcess } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import type { RoutedReply, RoutedRequest } from "../../wire/routed-notes.js";
-import { electionTimeouts, type Root } from "../host-view.js";
+import { electionTimeouts, type Root, started } from "../host-view.js";
 import type { Candidates } from "./candidates.js";
 import type { Outbox, Unsent } from "./outbox.js";
 import { PATIENCE_TIMEOUTS } from "./rules.js";
@@ -47,7 +47,7 @@ export class Attempts {
   send(owner: AttemptOwner, host: MemberId, request: RoutedRequest, now: Micros, timeout: Micros): Attempt {
     const hello = this.#root.hostProcess.peers.helloOf(host);
     invariant(hello !== null, "an attempt goes to a connected host", host);
-    const requestId = this.#root.running?.driver.newRequestId() ?? 0;
+    const requestId = started(this.#root).running.driver.newRequestId();
     // Only `withdraw` removes a request from the outbox, which thus knows whether it has left.
     const unsent = this.#outbox.send(host, hello, { kind: "routedCall", requestId, timeout, request }, NEVER);
     const attempt = { owner, requestId, host, hello, request, unsent };

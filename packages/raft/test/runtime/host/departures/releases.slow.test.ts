@@ -14,9 +14,7 @@ const isMarked = (world: PlacedHosts, name: string, via: string) => isBeingRemov
 
 function start(world: PlacedHosts, via: string, wanted: WantedChange) {
   const call: { outcome?: RaftError | null } = {};
-  world
-    .at(via)
-    .host.removal.submit(wanted, { ...CHANGE, timeoutMs: 120_000 }, (error) => Object.assign(call, { outcome: error }));
+  world.at(via).host.changeHosts(wanted, { ...CHANGE, timeoutMs: 120_000 }, (error) => Object.assign(call, { outcome: error }));
   return call;
 }
 

@@ -72,9 +72,7 @@ export class PlacedHosts extends Fleet {
   changeHosts({ add = "", remove = "" }, via = "a"): void {
     const added = add.split("").map((name) => ({ name, address: this.at(name).address }));
     this.until("group 0 has a leader", () => this.at(via).host.root.leader() !== null);
-    this.result((done) =>
-      this.at(via).host.removal.submit({ kind: "members", add: added, remove: remove.split("") }, CHANGE, done),
-    );
+    this.result((done) => this.at(via).host.changeHosts({ kind: "members", add: added, remove: remove.split("") }, CHANGE, done));
   }
 
   /** Starts a retirement. Its `outcome` is undefined while the call is pending, and null after a success. */

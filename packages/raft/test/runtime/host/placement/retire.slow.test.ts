@@ -253,7 +253,7 @@ test("a group that has lost its quorum with a removed host causes a warning", ()
   const world = new PlacedHosts("abcde").populate(12);
   for (const name of "de") world.kill(name);
   world.run(5000);
-  world.result((done) => world.at("a").host.removal.submit({ kind: "members", remove: ["e"] }, { ...CHANGE, force: true }, done));
+  world.result((done) => world.at("a").host.changeHosts({ kind: "members", remove: ["e"] }, { ...CHANGE, force: true }, done));
   world.run(10_000);
   const warnings = Array.from("abc").flatMap((name) => world.at(name).host.root.status().warnings);
   expect(warnings.join()).toMatch(/include hosts that were removed \(e\), and cannot be changed without a leader/);
