@@ -131,5 +131,6 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
   const fails = isUnstorable || isShared(result);
   expect(migrated.executor.status().stateVersion, migrated.warnings.join()).toBe(fails ? 1 : 2);
   if (!fails) model = result;
-  expect(text(migrated.machine.state)).toBe(text(model));
+  // After a failed migration, only the old code may read the state.
+  expect(text((fails ? restored(definition, migrated.machine) : migrated.machine).state)).toBe(text(model));
 });
