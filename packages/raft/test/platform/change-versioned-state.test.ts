@@ -35,8 +35,8 @@ async function backedUp(size: number) {
   await stateMachine.client(node).open("ada");
   await writeBackupFile(backup, node.backup());
   await node.close();
-  const restore = (change: (machine: DefinedMachine<State>) => unknown) =>
-    restoreDirectory(backup, target, { ...member, token: "new" }, { stateMachine, change });
+  const restore = (change: (machine: DefinedMachine<State>) => unknown, definition = stateMachine) =>
+    restoreDirectory(backup, target, { ...member, token: "new" }, { stateMachine: definition, change });
   return { stateMachine, member, target, restore };
 }
 
@@ -57,6 +57,14 @@ test.each([3, 20_000])(
     expect(node.status().machine).toMatchObject({ stateVersion: 1, timers: 2, events: 2 });
   },
 );
+
+test("a definition with a pending migration finds the state at its stored version", async () => {
+  const { restore } = await backedUp(3);
+  const sizes: number[] = [];
+  const next = wallet(0, { version: 2, migrations: { 2: (state: State) => state.balances.clear() } });
+  await restore(({ state }) => sizes.push(state.balances.size), next);
+  expect(sizes).toEqual([4]);
+});
 
 test("a change that cannot be stored, or is asynchronous, is refused and writes nothing", async () => {
   const { target, restore } = await backedUp(20_000);
