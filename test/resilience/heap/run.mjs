@@ -91,7 +91,11 @@ async function prepare({ work, kind, stateMib }) {
 /** @param {string} folder @param {Scenario["kind"]} kind */
 async function recordsAfterRollback(folder, kind) {
   const leader = await openRaftNode({ ...optionsOf(folder, "leader"), stateMachine: machineOf(kind).stateMachine });
-  return await leader.read(({ state }) => state.size, PATIENCE).finally(() => leader.close());
+  try {
+    return await leader.read(({ state }) => state.size, PATIENCE);
+  } finally {
+    await leader.close();
+  }
 }
 
 /** @param {string} runtime @param {Scenario} scenario @param {Awaited<ReturnType<typeof prepare>>} stored */
