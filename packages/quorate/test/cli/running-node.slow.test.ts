@@ -186,7 +186,11 @@ test("a host is replaced in all groups, even after an interruption, and the grou
   expect(mirrored.status()).toMatchObject({ voters: ["a"], learners: ["c"] });
   expect(await replace()).toMatch(/^1 .*in 0 of 2 local groups/s);
   expect(await run(`status --data b ${PATIENT}`)).toMatch(/begun +not a member +- +a,c\n.*one +not a member +- +a,c\n/s);
-  expect(await run("member remove b --data a")).toMatch(/^0 .*warning: removing b stops all voters of group "lone".*\ndone/s);
+  expect(await run("member remove b --data a")).toMatch(
+    /^1 .*would leave groups? .*"lone".* without a quorum.*--force-group NAME/s,
+  );
+  const givenUp = "--force-group lone --force-group full --force-group packed";
+  expect(await run(`member remove b --data a ${givenUp}`)).toMatch(/^0 .*warning: removing b gives up groups? .*"lone".*\ndone/s);
   const status = await run(`status --data a ${PATIENT}`);
   expect(status).toContain("group lone says: none of its voters is still in the cluster");
   expect(status.match(/include hosts that were removed/g)).toHaveLength(1);

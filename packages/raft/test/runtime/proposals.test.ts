@@ -99,6 +99,21 @@ test("a command that a snapshot covers has an unknown outcome", () => {
   expect(told).toEqual([[], [], ["resultUnavailable, unknown"]]);
 });
 
+test.each([
+  [2, "done at 5/2"],
+  [3, "notLeader, not-executed"],
+])("a former leader's response is in time after its index was applied in term %i", (term, expected) => {
+  const proposals = new Proposals();
+  const { proposal: late, told } = proposal();
+  proposals.add(late);
+  proposals.forwarded(1, proposals.takeWaiting(1, 1000), "a", "a 2");
+  proposals.leaderLost("b 3", 500);
+  proposals.applied(5, term, undefined);
+  proposals.placed(proposals.takeForwarded(1), 5, 2);
+  proposals.placedLate(5);
+  expect(told).toEqual([expected]);
+});
+
 test("when the node stops, every caller is notified exactly once", () => {
   const { proposals, told } = three();
   proposals.settleAll("closed", "the node was closed");

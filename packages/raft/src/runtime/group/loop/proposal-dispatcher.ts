@@ -190,9 +190,9 @@ export class ProposalDispatcher {
     this.linkBusyAt = clock.now();
     // The leader appends requests in order, so the responses to earlier ones would have come first.
     this.#presumeLost((this.#admission.flights.sentAt(requestId) ?? 0) - 1);
-    // If the response came late, some entries were applied before their index was known, and their results are lost.
+    // If the response came late, some entries were applied before their index was known.
     const already = Math.min(raft.lastApplied, firstIndex + batch.length - 1);
-    if (already >= firstIndex) proposals.skippedTo(already);
+    if (already >= firstIndex) proposals.placedLate(already);
   }
 
   /** `batch` is empty if all its callers have given up. */
