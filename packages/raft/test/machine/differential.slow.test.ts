@@ -74,8 +74,10 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
   // A quarter of the clusters have a member that cannot apply moves.
   const code = { version: 9, allowed: 9, entryFormat: random.below(4) === 0 ? 1 : 2 };
   const context = { maxEntryBytes: 2 ** 24, members: () => [{ name: "a", code }] };
-  const definition = defineMachine({ version: 1, initial, commands });
-  const running = new LocalLeader(definition, undefined, context).settle();
+  // The programs delete keys and report the text "undefined", which would look like a missing migration if `initial` had those keys.
+  const definition = defineMachine({ version: 1, initial: {}, commands });
+  const running = new LocalLeader(definition, undefined, context);
+  running.apply(new LocalLeader(defineMachine({ version: 1, initial, commands }), undefined, context).settle().log);
   let model = plainCopy(initial);
 
   const checkQuery = (machine: { read<Result>(query: (state: object) => Result): Result }): void => {
