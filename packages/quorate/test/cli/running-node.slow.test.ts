@@ -70,6 +70,7 @@ test("a node is inspected and backed up, with and without a quorum", async () =>
     expect(await run(command)).toMatch(/^1 .*runs a custom state machine/);
   expect(await run("status --data a --group g")).toMatch(/^2 .*not a host/);
   expect(await run("member retire b --data a")).toMatch(/^1 .*only a host .* use quorate member remove/);
+  expect(await run("group rebuild g b --data a")).toMatch(/^1 .*only a host .* use quorate member replace/);
 
   await add(a);
   await b.close();
@@ -453,6 +454,8 @@ test("a host is retired, which shows its progress and can be withdrawn, and stat
   await open("c");
   expect(await run("member retire d --data d --json")).toMatch(/^0 \{"name":"d","retired":true\}/);
   expect(await run("member retire d --data a")).toMatch(/^1 .*has already been retired/);
+  expect(await run("group rebuild g0 d --data a")).toMatch(/^1 .*"d" is not a host/);
+  expect(await run("group rebuild g0 b --data a")).toMatch(/^0 the replica of g0 on b has been rebuilt/);
 }, 120_000);
 
 test("a replica says what it waits for, and is not recovered while it has a leader", async () => {

@@ -75,7 +75,16 @@ function ofHost(select: (host: raft.RaftHost) => object) {
     await group.propose(command);
     const file = join(folder(), "acme.backup");
     await raft.writeBackupFile(file, group.backup());
-    const samples = { name: "acme", "createGroup.name": "new", "restoreGroup.name": "new", file, hook: work, command };
+    const samples = {
+      name: "acme",
+      "createGroup.name": "new",
+      "restoreGroup.name": "new",
+      group: "acme",
+      host: "a",
+      file,
+      hook: work,
+      command,
+    };
     const state = async () => [await stateOf(group), host.status().host.state, host.status().groups.map(({ name }) => name)];
     return { target: select(host), samples, state };
   };

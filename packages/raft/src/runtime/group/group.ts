@@ -108,8 +108,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly newRaft: (start: RaftStart) => Raft;
   /**
    * True if a removed member may rejoin under its old ID. This is safe with multiple groups, because a process keeps a group's
-   * log and votes for as long as the group exists, and they cannot be deleted separately. With discovery, the log is likewise
-   * kept for as long as the ID, and nobody is there to empty the directory of a member that was removed while it was down.
+   * votes, and its log or a tombstone, for as long as the group exists. With discovery, the log is kept for as long as the ID,
+   * and nobody is there to empty the directory of a member that was removed while it was down.
    */
   readonly mayReturn: boolean;
   readonly proposals: Proposals = new Proposals(

@@ -92,7 +92,7 @@ describe.each([true, false])("with placement: %s", (isPlaced) => {
     if (isPlaced) expect(placement()).toMatchObject({ settled: false, stuck: 1, stuckGroups: [{ name: "g", reason }] });
     expect(warnings()).toEqual([expect.stringMatching(/failed replica of group "g".*host.rebuildReplica/)]);
 
-    expect(world.rebuild(victim)).toBeNull();
+    expect(world.rebuild(victim, 15_000)).toBeNull();
     expect(world.currentVoters).toBe(world.voters);
     world.expectRebuilt(victim);
     world.run(3000);

@@ -48,6 +48,7 @@ import { SESSIONS } from "./raft-sessions.js";
 import { SHARED_LOG } from "./raft-shared-log.js";
 import { SNAPSHOT } from "./raft-snapshot.js";
 import { TLS } from "./raft-tls.js";
+import { TOMBSTONE_BUGS } from "./raft-tombstones.js";
 import { VERSIONED } from "./raft-versioned.js";
 import { SERVER_AUTH } from "./server-auth.js";
 import { SERVER_LEASES } from "./server-leases.js";
@@ -75,6 +76,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MIGRATION,
   ...ON_CALL,
   ...CLOSED_GROUPS,
+  ...TOMBSTONE_BUGS,
   ...DISCOVERY,
   ...DURABLE,
   ...ELECTION,
