@@ -265,15 +265,23 @@ export class WriteAheadLog {
     }
   }
 
-  /** Durably empties the logs of groups that have left, and keeps their terms and votes. See `recover` for `isCancelled`. */
-  *erase(groups: readonly number[], isCancelled: () => boolean): Task<void> {
+  /**
+   * Durably empties the logs of groups that have left, and keeps their terms and votes. With `recovering`, each is marked as having lost
+   * entries. See `recover` for `isCancelled`.
+   */
+  *erase(groups: readonly number[], recovering: boolean, isCancelled: () => boolean): Task<void> {
     // A queued write may hold a later term or vote.
     yield* this.#awaitWrites(groups, isCancelled);
     for (const group of groups) {
       const state = this.#group(group);
       invariant(state.handler === null, "only a closed group is deleted", `group ${group} uses the log`);
       state.finalCommit = 0;
-      const hardState = { currentTerm: state.hardState.currentTerm, votedFor: state.hardState.votedFor, commitIndex: 0 };
+      const hardState = {
+        currentTerm: state.hardState.currentTerm,
+        votedFor: state.hardState.votedFor,
+        commitIndex: 0,
+        recovering,
+      };
       this.#queue.push(this.#ownWrite(group, { hardState, logStart: { position: NO_POSITION, keepSuffix: false }, entries: [] }));
     }
     this.#pump();

@@ -81,8 +81,8 @@ export interface Directory {
   refuses(group: number): boolean;
   /** Reads the logs of those of `groups` that are closed, in one pass. `addGroup` then reports any that cannot be read. */
   readLogs(groups: readonly number[], isCancelled: () => boolean): Task<void>;
-  /** Durably empties the logs of groups that are not running. Their terms and votes stay, and so do their request IDs. */
-  eraseLogs(groups: readonly number[], isCancelled: () => boolean): Task<void>;
+  /** Durably empties the logs of groups that are not running. Their terms, votes and request IDs stay (`WriteAheadLog.erase`). */
+  eraseLogs(groups: readonly number[], recovering: boolean, isCancelled: () => boolean): Task<void>;
   /** Adds a group that is not running. Fails if its log is not in memory, or does not fit its snapshots and its state machine. */
   addGroup(group: StoredGroup, done: (error: Error | null) => void): void;
   /** Frees the memory of a group whose storage has been closed. Its next core numbers its requests from `nextRequestId`. */
@@ -325,7 +325,7 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
     },
     refuses: (group) => refusals.has(group),
     readLogs: (wanted, isCancelled) => readLogs(opened, wanted, isCancelled),
-    eraseLogs: (wanted, isCancelled) => eraseLogs(opened, wanted, isCancelled),
+    eraseLogs: (wanted, recovering, isCancelled) => eraseLogs(opened, wanted, recovering, isCancelled),
     addGroup: (group, done) => runTask(() => addGroup(opened, group), done),
     closeGroup(group, nextRequestId) {
       groups.delete(group);
@@ -360,12 +360,12 @@ function* readLogs({ log, recovered, unread }: Opened, wanted: readonly number[]
   }
 }
 
-function* eraseLogs(opened: Opened, wanted: readonly number[], isCancelled: () => boolean): Task<void> {
+function* eraseLogs(opened: Opened, wanted: readonly number[], recovering: boolean, isCancelled: () => boolean): Task<void> {
   for (const group of wanted) {
     for (const known of [opened.groups, opened.refusals, opened.recovered]) known.delete(group);
     opened.unread.set(group, null);
   }
-  yield* opened.log.erase(wanted, isCancelled);
+  yield* opened.log.erase(wanted, recovering, isCancelled);
 }
 
 function* addGroup({ groups, refusals, recovered, unread, findGroup }: Opened, group: StoredGroup): Task<void> {

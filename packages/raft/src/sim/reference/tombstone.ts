@@ -16,10 +16,10 @@ function durableEndOf({ log, durableIndex }: Server): LogPosition {
   return durableIndex <= log.start.index ? log.start : { index: durableIndex, term: log.termAt(durableIndex) ?? 0 };
 }
 
-/** A server that starts with a new tombstone must have got it from a leader that had committed its removal. It never loses one. */
-export function checkTombstone(cluster: Cluster, server: Server, { node, tombstone, snapshot }: StartRecord): void {
+/** A new tombstone must come from a leader that had committed the removal. A server that loses its tombstone needs a repair. */
+export function checkTombstone(cluster: Cluster, server: Server, { node, tombstone, snapshot, recovering }: StartRecord): void {
   const known = server.tombstone;
-  if (known !== null && (tombstone === undefined || isBefore(tombstone, known)))
+  if (known !== null && (tombstone === undefined ? recovering !== true : isBefore(tombstone, known)))
     refuse("restartKeeps", `${node} restarts without its tombstone ${show(known)}`);
   if (tombstone === undefined) return;
   if (snapshot.lastIncludedIndex === 0 && snapshot.configuration.voters.length > 0)

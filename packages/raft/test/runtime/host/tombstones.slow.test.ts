@@ -310,6 +310,29 @@ test("a deletion that fails is reported once, and is finished before the group s
   expect(world.values("a", "g")).toEqual(upTo(12));
 });
 
+test("initial members whose tombstones are lost elect no second leader, and get new ones", () => {
+  const world = newWorld("abcde");
+  world.fillAndMove("ab", "c");
+  world.awaitDeleted("ab");
+  for (const name of "abc") world.kill(name);
+  for (const name of "ab") {
+    const [file = ""] = world.filesOf(name, /\.group$/);
+    world.result((done) =>
+      world
+        .at(name)
+        .virtualDisk.mount()
+        .remove(file, (error) => done(error, true)),
+    );
+    world.start(name);
+  }
+  world.run(10_000);
+  expect(["a", "b"].map((name) => raftOf(world, name)?.leaderId)).toEqual([null, null]);
+  world.start("c");
+  world.awaitDeleted("ab");
+  world.changeGroup("c", "g", { add: "ab" });
+  expect(world.values("a", "g")).toEqual(upTo(12));
+});
+
 test("only a leader reopens a deleted group, and startup opens no state machine for it", () => {
   const opened: string[] = [];
   const world = newWorld("ab", (group, id) => `disposable/${opened.push(group) && id}`);

@@ -155,6 +155,13 @@ export const TOMBSTONE_BUGS: readonly Mutant[] = [
       caughtBy: { file: TOMBSTONES, test: "any step of the deletion" },
     },
     {
+      id: "TS27",
+      title: "a deleted log counts as intact once its tombstone is lost",
+      find: 'next === "staysClosed"',
+      replace: "false",
+      caughtBy: { file: TOMBSTONES, test: "whose tombstones are lost" },
+    },
+    {
       id: "TS19",
       title: "a failed deletion counts as finished",
       find: "emptied.filter(({ group }) => !failures.has(group))",
@@ -173,7 +180,7 @@ export const TOMBSTONE_BUGS: readonly Mutant[] = [
     {
       id: "TS21",
       title: "a group starts on data whose deletion has not finished",
-      find: "yield* eraseGroups(this.#parts, recordsOf(batch))",
+      find: 'yield* eraseGroups(this.#parts, recordsOf(batch), "starts")',
       replace: "new Map<number, Error>()",
       caughtBy: { file: TOMBSTONES, test: "a deletion that fails" },
     },

@@ -156,7 +156,7 @@ export class Exclusions<Machine extends StateMachine> {
     const { phases } = this.#parts;
     for (const record of records) yield* this.#accept(record);
     const closed = records.filter(({ group }) => phases.of(group).is === "closed");
-    const failures = yield* eraseGroups(this.#parts, closed);
+    const failures = yield* eraseGroups(this.#parts, closed, "staysClosed");
     for (const record of closed) {
       const failure = failures.get(record.group);
       if (failure !== undefined) this.#failed(record, failure);

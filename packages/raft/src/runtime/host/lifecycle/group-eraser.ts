@@ -3,7 +3,8 @@
  *
  * 1. The group's file gets the tombstone, and marks the data as `obsolete`. From now on, nothing reads that data.
  * 2. The snapshots are deleted, and an on-disk state machine is told to delete its storage. This comes before step 3, which needs space.
- * 3. The group's part of the shared log is emptied, except for its term and vote.
+ * 3. The group's part of the shared log is emptied, except for its term and vote. While the group stays closed, that part is marked
+ *    as damaged, so that the member would not vote even if its file were lost.
  * 4. The file marks the data as `deleted`, so that the next startup has nothing to do.
  *
  * Every step can be repeated. The deletion is repeated after a crash or a failure, and once more before the group is reopened, because
@@ -34,6 +35,7 @@ export interface EraserParts<Machine extends StateMachine> extends Pick<Ports, "
 export function* eraseGroups<Machine extends StateMachine>(
   parts: EraserParts<Machine>,
   records: readonly GroupRecord[],
+  next: "staysClosed" | "starts",
 ): Task<ReadonlyMap<number, Error>> {
   const { clock, disk, local, directory, isStopped } = parts;
   const emptied = records.filter(({ group }) => isEmptied(local.tombstones.get(group)));
@@ -53,7 +55,7 @@ export function* eraseGroups<Machine extends StateMachine>(
     }
   }
   const groups = emptied.map(({ group }) => group);
-  yield* directory()?.eraseLogs(groups, isStopped) ?? [];
+  yield* directory()?.eraseLogs(groups, next === "staysClosed", isStopped) ?? [];
   const erased = emptied.filter(({ group }) => !failures.has(group));
   yield* markObsoleteAs("deleted", parts, erased);
   return failures;

@@ -132,7 +132,7 @@ export class GroupStarter<Machine extends StateMachine> {
 
   *#writeAndStart(batch: readonly Start[]): Task<void> {
     const { disk, local, directory, isStopped } = this.#parts;
-    const failures = yield* eraseGroups(this.#parts, recordsOf(batch));
+    const failures = yield* eraseGroups(this.#parts, recordsOf(batch), "starts");
     const starts = batch.filter(({ record }) => !failures.has(record.group));
     const files = starts.map(({ record }) => {
       const tombstone = local.tombstones.get(record.group);
