@@ -31,6 +31,11 @@ export interface GroupWrite {
   readonly batch: Pick<PersistBatch, "hardState" | "logStart"> & { readonly entries: readonly LogItem[] };
 }
 
+/** Whether a write discards everything that its group has written before, including the position of its snapshot. */
+export function isFromScratch({ position, keepSuffix }: NonNullable<PersistBatch["logStart"]>): boolean {
+  return position.index === 0 && !keepSuffix;
+}
+
 /** A batch's position in the sequence of records. */
 export interface BatchSlot {
   readonly segment: number;

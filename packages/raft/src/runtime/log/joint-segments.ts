@@ -4,7 +4,7 @@
 import type { Index, LogItem } from "../../core/types.js";
 import { type Disk, DiskError, type DiskFile } from "../ports.js";
 import { asError, perform, type Task } from "../task.js";
-import { batchBytes, encodeBatch, type GroupWrite } from "./batch.js";
+import { batchBytes, encodeBatch, type GroupWrite, isFromScratch } from "./batch.js";
 import { addRuns, type EntryRuns } from "./entry-runs.js";
 import type { Segment } from "./full-segments.js";
 import { commitSegments, nameSegments, pendingPath, prepareCommit } from "./joint-commit.js";
@@ -72,11 +72,6 @@ export function inBatches(writes: readonly GroupWrite[], maxBytes: number): read
     }
   }
   return batches;
-}
-
-/** Whether a write discards everything that its group has written before, including the position of its snapshot. */
-export function isFromScratch({ position, keepSuffix }: NonNullable<GroupWrite["batch"]["logStart"]>): boolean {
-  return position.index === 0 && !keepSuffix;
 }
 
 /** A group's log bounds after the batch has been appended. */

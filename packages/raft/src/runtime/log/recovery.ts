@@ -11,11 +11,11 @@
  */
 import { matchAcrossCopies } from "../../core/error-identity.js";
 import type { HardState, Index, LogItem, LogPosition, Term } from "../../core/types.js";
-import type { ReadBatch } from "./batch.js";
+import { isFromScratch, type ReadBatch } from "./batch.js";
 import { addRuns, type EntryRuns } from "./entry-runs.js";
 import type { Segment } from "./full-segments.js";
 import type { RecoveredGroup } from "./group-log.js";
-import { isFromScratch, type LogEnd } from "./joint-segments.js";
+import type { LogEnd } from "./joint-segments.js";
 import { type Damaged, LogReader, type SegmentToRead } from "./log-reader.js";
 import { foreignOwner, type Owner } from "./owner-block.js";
 import { PayloadArena } from "./record.js";

@@ -55,24 +55,24 @@ class World extends RecoveryWorld {
     this.until("the rebuild ends", () => call.outcome !== undefined, 120_000);
     return call.outcome ?? null;
   }
+}
 
-  /** The replica runs again, on data that it has received after a deletion. */
-  expectRebuilt(host: string, count = 12): void {
-    this.until(
-      "the voters are back",
-      () => this.currentVoters === this.voters && this.node(host, "g").state === "running",
-      120_000,
-    );
-    expect([this.values(host, "g"), this.node(host, "g").tombstone]).toMatchObject([upTo(count), { data: "new" }]);
-  }
+/** The replica runs again, on data that it has received after a deletion. */
+function expectRebuilt(world: World, host: string, count = 12): void {
+  world.until(
+    "the voters are back",
+    () => world.currentVoters === world.voters && world.node(host, "g").state === "running",
+    120_000,
+  );
+  expect([world.values(host, "g"), world.node(host, "g").tombstone]).toMatchObject([upTo(count), { data: "new" }]);
+}
 
-  expectUnchanged(): void {
-    this.run(30_000);
-    expect([this.currentVoters, this.hosts.flatMap(({ host }) => host.find("g")?.node.tombstone ?? [])]).toEqual([
-      this.voters,
-      [],
-    ]);
-  }
+function expectUnchanged(world: World): void {
+  world.run(30_000);
+  expect([world.currentVoters, world.hosts.flatMap(({ host }) => host.find("g")?.node.tombstone ?? [])]).toEqual([
+    world.voters,
+    [],
+  ]);
 }
 
 describe.each([true, false])("with placement: %s", (isPlaced) => {
@@ -94,7 +94,7 @@ describe.each([true, false])("with placement: %s", (isPlaced) => {
 
     expect(world.rebuild(victim, 15_000)).toBeNull();
     expect(world.currentVoters).toBe(world.voters);
-    world.expectRebuilt(victim);
+    expectRebuilt(world, victim);
     world.run(3000);
     expect([
       warnings(),
@@ -112,7 +112,7 @@ describe.each([true, false])("with placement: %s", (isPlaced) => {
     let count = 12;
     for (; call.outcome === undefined && count < 500; world.run(200)) world.write(writer, "g", ++count);
     expect(call.outcome).toBeNull();
-    world.expectRebuilt(victim, count);
+    expectRebuilt(world, victim, count);
   });
 
   test("a rebuild is refused if the other voters would have no quorum", () => {
@@ -125,7 +125,7 @@ describe.each([true, false])("with placement: %s", (isPlaced) => {
       message: expect.stringContaining(`without ${other}: start`),
     };
     expect(world.rebuild(victim)).toMatchObject(refusal);
-    world.expectUnchanged();
+    expectUnchanged(world);
     expect(world.rebuild(other)).toBeNull();
     expect(world.rebuild(victim)).toBeNull();
   });
@@ -156,7 +156,7 @@ describe.each([true, false])("with placement: %s", (isPlaced) => {
     expect(call.outcome).toMatchObject({ code: "timeout", outcome: "unknown", message: expect.stringContaining("continues") });
     for (const name of [world.leader, victim]) world.restart(name);
     world.until("the data is deleted", () => world.at(victim).host.find("g")?.node.tombstone != null, 60_000);
-    world.expectRebuilt(victim);
+    expectRebuilt(world, victim);
   });
 });
 
@@ -167,7 +167,7 @@ test("placement finishes a rebuild whose host has stopped", () => {
   world.startRebuild(victim);
   world.until("the replica is removed", () => world.currentVoters.length === 2);
   world.restart(world.outsider);
-  world.expectRebuilt(victim);
+  expectRebuilt(world, victim);
 });
 
 test("a learner is added again as a learner", () => {
@@ -176,7 +176,7 @@ test("a learner is added again as a learner", () => {
   world.result((done) => submitChange(world.node("a", "g"), { kind: "members", addLearners }, CHANGE, done));
   world.run(1000);
   expect(world.rebuild("d")).toBeNull();
-  world.expectRebuilt("d");
+  expectRebuilt(world, "d");
   expect(namesOf(world.node("a", "g").running?.raft.configuration.learners ?? [])).toBe("d");
 });
 
@@ -211,7 +211,7 @@ test("a new replica that fails too ends the call, which can be repeated", () => 
   });
   world.fault.message = null;
   expect(world.rebuild(victim)).toBeNull();
-  world.expectRebuilt(victim);
+  expectRebuilt(world, victim);
 });
 
 test("an on-disk state machine without destroy is rebuilt only once its database has been moved aside", () => {
@@ -221,10 +221,10 @@ test("an on-disk state machine without destroy is rebuilt only once its database
   expect(world.rebuild(victim)).toMatchObject(refusal);
   world.node(victim, "g").fail("a bug");
   expect(world.rebuild(victim)).toMatchObject(refusal);
-  world.expectUnchanged();
+  expectUnchanged(world);
   world.databases.delete(`${victim}/kept/${world.node(victim, "g").number}`);
   expect(world.rebuild(victim)).toBeNull();
-  world.expectRebuilt(victim);
+  expectRebuilt(world, victim);
 });
 
 test.each([
@@ -238,7 +238,7 @@ test.each([
   if (host === "b") world.node("b", "g").fail("a bug");
   world.fault.message = "it is still corrupt";
   expect(world.rebuild(host)).toMatchObject({ outcome: "not-executed", message: expect.stringContaining(message) });
-  world.expectUnchanged();
+  expectUnchanged(world);
 });
 
 test("a rebuild is refused for the only voter, and in a group without a leader", () => {
@@ -256,7 +256,7 @@ test("a rebuild is refused while a host may run release 0.13.0", () => {
   vi.spyOn(FormatGate.prototype, "tick").mockReturnValue();
   const world = new World(false);
   expect(world.rebuild("a")).toMatchObject({ code: "outdated", outcome: "not-executed" });
-  world.expectUnchanged();
+  expectUnchanged(world);
 });
 
 test("a call that gives up during the check changes nothing afterwards", () => {
@@ -264,5 +264,5 @@ test("a call that gives up during the check changes nothing afterwards", () => {
   world.kill("c");
   expect(world.rebuild("c", 3000)).toMatchObject({ code: "timeout", outcome: "not-executed" });
   world.restart("c");
-  world.expectUnchanged();
+  expectUnchanged(world);
 });

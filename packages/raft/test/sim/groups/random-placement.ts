@@ -35,6 +35,7 @@ const WORK = {
   create: 5,
   remove: 1,
   restore: 2,
+  rebuild: 3,
   add: 6,
   retire: 4,
   drop: 3,
@@ -64,6 +65,7 @@ export const ACHIEVEMENTS = [
   "written",
   "created",
   "restored",
+  "rebuilt",
   "added",
   "retired",
   "withdrawn",
@@ -232,6 +234,7 @@ export class RandomPlacement {
     if (kind === "write") for (let left = 5; left > 0; left -= 1) this.#write(random.pick(this.#groups) ?? "none");
     else if (kind === "create") for (let left = 1 + random.below(3); left > 0; left -= 1) this.#create();
     else if (kind === "restore") this.#restore(via);
+    else if (kind === "rebuild") this.#rebuild(via, name);
     else if (kind === "retire") this.#retire(via, member);
     else if (kind === "drop") this.#drop(via, name, spare);
     else if (kind === "add" && spare !== undefined) this.#changeHosts(via, this.#additionOf(spare), "added");
@@ -277,6 +280,20 @@ export class RandomPlacement {
     this.#note("failMachine", `the state machine of ${record.name} fails on ${name}`);
     this.#failing.add(`${name} ${record.group}`);
     this.#write(record.name);
+  }
+
+  /** Takes a failed replica of the host, if it has one. The new replica works. */
+  #rebuild(via: VirtualHost, name: string): void {
+    const { census } = this.#world.at(name).host;
+    const node = this.#random.pick([...(census.broken.size > 0 ? census.broken : census.replicas)]);
+    if (node?.name == null) return;
+    this.#failing.delete(`${name} ${node.number}`);
+    via.host.rebuilds.rebuild(
+      node.name,
+      name,
+      undefined,
+      this.#outcomeOf("rebuilt", `${node.name} on ${name} through ${via.name}`),
+    );
   }
 
   /** Removes or replaces a host, whatever its state. */

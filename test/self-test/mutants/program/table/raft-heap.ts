@@ -14,14 +14,14 @@ export const HEAP: readonly Mutant[] = [
     {
       id: "HP02",
       title: "a follower without a state campaigns after a timeout",
-      find: "if (state.campaignsSuspended) return false;",
-      replace: "",
+      find: "state.campaignsSuspended || isBehindTombstone(state)) return false;",
+      replace: "isBehindTombstone(state)) return false;",
     },
     {
       id: "HP03",
       title: "a follower without a state accepts a leadership transfer",
-      find: 'if (state.campaignsSuspended) return ignore(state, from, message, "notExpected");',
-      replace: "",
+      find: "state.campaignsSuspended || isBehindTombstone(state)) return ignore",
+      replace: "isBehindTombstone(state)) return ignore",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-takeover.ts", "runtime/heap", [

@@ -34,14 +34,14 @@ export const REPAIR: readonly Mutant[] = [
     {
       id: "CR05",
       title: "a member that has lost entries responds dontHave for an entry that it may have had",
-      find: "return repair === null && index > log.start.index;",
-      replace: "return index > log.start.index && repair?.onDisk !== null;",
+      find: "return repair === null && index > log.start.index &&",
+      replace: "return index > log.start.index && repair?.onDisk !== null &&",
     },
     {
       id: "CR06",
       title: "a member responds dontHave for an entry that it has compacted",
-      find: "return repair === null && index > log.start.index;",
-      replace: "return repair === null && index + log.start.index >= 0;",
+      find: "return repair === null && index > log.start.index &&",
+      replace: "return repair === null && index + log.start.index >= 0 &&",
     },
     {
       id: "CR07",
