@@ -395,7 +395,9 @@ export class RandomHosts {
 
   #checkSwept(): void {
     for (const { name, host, virtualDisk } of this.world.hosts) {
-      const folders = Array.from(host.groups, ({ record }) => folderOf(record.group));
+      // A former member keeps a tombstone for as long as the group is listed.
+      const closed = [...host.foreignGroups].filter(({ group }) => host.closedReportOf(group) !== null);
+      const folders = [...Array.from(host.groups, ({ record }) => record), ...closed].map(({ group }) => folderOf(group));
       const isLeft = (path: string): boolean => /^groups\/\w{8}\b/.test(path) && !folders.some((each) => path.startsWith(each));
       const left = [...virtualDisk.paths, ...virtualDisk.folders].filter(isLeft);
       if (left.length > 0) throw new Error(`${name} still has ${left.join(", ")}`);

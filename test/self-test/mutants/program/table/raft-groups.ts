@@ -199,6 +199,13 @@ export const GROUPS: readonly Mutant[] = [
       replace: "isBlocked(voters)",
     },
     {
+      id: "RS12",
+      title: "a name is freed although a majority of the group's voters has not stopped",
+      find: ".length < majority(half.length);",
+      replace: ".length <= majority(half.length);",
+      caughtBy: { file: "sim/groups/random-hosts" },
+    },
+    {
       id: "RS02",
       title: "a removal ignores the new voters of a joint configuration",
       find: "isBlocked(voters) && isBlocked(votersOutgoing)",
