@@ -90,6 +90,7 @@ async function operate(data) {
   // The backup exceeds the socket's buffers.
   const stateMachine = defineMachine({ version: 1, initial: { text: "x".repeat(4_000_000) }, commands: { nothing() {} } });
   const node = await openRaftNode({ id: "a", cluster: await clusterOf(["a"]), directory: data, stateMachine });
+  await stateMachine.client(node, { timeoutMs: 60_000 }).nothing();
   assert.match(await quorate("backup", `${data}.backup`), /intact, 4\d{6} bytes/);
   // These commands together need more connections than may be open at once.
   for (let round = 0; round < 3; round += 1) {
