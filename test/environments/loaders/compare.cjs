@@ -38,7 +38,11 @@ function merge(target, patch) {
 
 const cases = [
   ...libraries.cases,
-  { name: "the program's own merge", run: (_state, order, { text }) => merge(order, { customer: { address: { city: text } } }) },
+  {
+    name: "the program's own merge",
+    writes: true,
+    run: (_state, order, { text }) => merge(order, { customer: { address: { city: text } } }),
+  },
 ];
 
 /** Shows the order of keys, but not the realm. */
