@@ -30,6 +30,8 @@ export class FormatGate {
   #hasHeardOfMark = false;
   /** The marked peers that are not known hosts. One may be left over from another cluster, or lead a later configuration of this one. */
   readonly #markedStrangers = new Set<MemberId>();
+  /** The connections whose queues were too full for the announcement. */
+  readonly #untold = new Set<string>();
   readonly #held: (() => void)[] = [];
   /** Nothing is written before this time. It is infinite while a write is in progress. */
   #nextWriteAt: Micros = 0;
@@ -74,7 +76,9 @@ export class FormatGate {
   /** Precedes all Raft messages on a new connection. */
   announceTo(connection: string): void {
     const { peers } = this.#root.hostProcess;
-    if (this.isOpen && peers.speaks(connection, DEPARTURE_PROTOCOL)) peers.send(connection, encodeNote(0, { kind: "marked" }));
+    const isDue = this.isOpen && peers.speaks(connection, DEPARTURE_PROTOCOL);
+    if (isDue && !peers.send(connection, encodeNote(0, { kind: "marked" }))) this.#untold.add(connection);
+    else this.#untold.delete(connection);
   }
 
   /** A peer has marked its directory. */
@@ -88,6 +92,7 @@ export class FormatGate {
   /** Called once per heartbeat interval. */
   tick(): void {
     const root = this.#root;
+    for (const connection of this.#untold) this.announceTo(connection);
     const directory = this.#directory();
     if (directory === null || this.isOpen || root.hasStopped || root.clock.now() < this.#nextWriteAt) return;
     if (!this.#hasHeardOfMark && !this.#mayBegin) return;

@@ -232,7 +232,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
         group === this.root || (this.guard.allows(group, voters) && this.placer.mover.mayPromote(group)),
       beforeChange: (group, done) => (group === this.root ? done() : this.guard.prepare(group, done)),
       obstacleToChange: (group) => (group === this.root ? null : this.guard.obstacleOf(group)),
-      leave: (done) => this.onRemoved(() => this.#stopGroups(true, done)),
+      leave: (done) => {
+        this.farewell.isRemoved = true;
+        this.onRemoved(() => this.#stopGroups(true, done));
+      },
       warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfHost() : [])],
       tombstoneOf: (group) => this.#local.tombstones.get(group) ?? null,
       get reasonToKeepData() {

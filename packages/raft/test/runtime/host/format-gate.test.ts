@@ -1,8 +1,9 @@
 /** When hosts mark their directories against release 0.13.0, and what that rules out. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { submitChange } from "../../../src/runtime/group/requests.js";
 import { MARK, readIdentity } from "../../../src/runtime/process/identity.js";
 import { runTask } from "../../../src/runtime/task.js";
+import { encodeNote } from "../../../src/runtime/wire/payload.js";
 import { PlacedHosts } from "./placement/placed-hosts.js";
 import { CHANGE } from "./recovery-world.js";
 
@@ -31,6 +32,25 @@ test("no directory is marked until the last host has been upgraded, even while t
   world.restart("c");
   world.run(2000);
   expect(Array.from("abc", (name) => markOnDisk(world, name))).toEqual(Array(3).fill(MARK.departures));
+});
+
+test("a host hears of the mark even if the first announcement has met a full queue", () => {
+  const older = new Set("b");
+  const world = new PlacedHosts("ab", "", { older, options: { placement: undefined } }).populate(1);
+  older.clear();
+  world.restart("b");
+  const queues = world.hosts.map(({ host }) => {
+    const { peers } = host.root.hostProcess;
+    const send = peers.send.bind(peers);
+    const fits = (payload: Uint8Array): boolean => Buffer.compare(payload, encodeNote(0, { kind: "marked" })) !== 0;
+    return vi.spyOn(peers, "send").mockImplementation((name, payload, channel) => fits(payload) && send(name, payload, channel));
+  });
+  world.until("the leader is marked", () => marked(world) !== "");
+  world.run(500);
+  expect(marked(world)).toHaveLength(1);
+  for (const queue of queues) queue.mockRestore();
+  world.run(2000);
+  expect(marked(world)).toBe("ab");
 });
 
 test("a marked cluster refuses a host of release 0.13.0, and says why", () => {

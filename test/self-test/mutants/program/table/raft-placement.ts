@@ -183,8 +183,14 @@ export const PLACEMENT: readonly Mutant[] = [
     {
       id: "PM21",
       title: "a group comes to depend on a marked host",
-      find: "!serves(now) || serves({ ...now, voters })",
-      replace: "!serves(now) || serves(now)",
+      find: "keeps((id) => stays(id) && isUp(id))",
+      replace: "keeps((id) => stays(id) || isUp(id))",
+    },
+    {
+      id: "PM24",
+      title: "a group gives up a failed voter, and loses its quorum for good with the marked host",
+      find: "return keeps(stays) && ",
+      replace: "return ",
     },
   ]),
   ...bugsIn(

@@ -23,6 +23,8 @@ export class Farewell {
   readonly #root: Root;
   readonly #lastCallAt: () => Micros | null;
   #askedUntil: Micros = 0;
+  /** Set once this host knows of its removal. Group 0 then stays up until the other groups have stopped. */
+  isRemoved = false;
   /** When each host that was asked has last reported that it is idle. */
   readonly #idleAt = new Map<MemberId, Micros>();
 
@@ -33,6 +35,7 @@ export class Farewell {
 
   /** Whether this host is about to be removed, or has been. */
   get isLeaving(): boolean {
+    if (this.isRemoved) return true;
     const { clock, running } = this.#root;
     return (
       clock.now() < this.#askedUntil || (running !== null && removedBy(running.raft.configuration).includes(running.raft.id))

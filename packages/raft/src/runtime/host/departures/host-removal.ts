@@ -33,6 +33,8 @@ const FORCED_TIMEOUTS = 3;
 /** The change itself gets at least this many election timeouts, however long the check took. */
 const MIN_CHANGE_TIMEOUTS = 2;
 
+const QUEUED = "timeoutMs elapsed while this host was checking an earlier removal: wait for that call, or abort it";
+
 interface Parts extends ReleaseParts {
   readonly formats: FormatGate;
   readonly farewell: Farewell;
@@ -84,8 +86,14 @@ export class HostRemoval {
   };
 
   #enqueue(current: Call): void {
+    const queued = this.#parts.root.timers.create();
+    // The check of an earlier removal can last until its own deadline.
+    if (this.#calls.isBusy) queued.startAt(current.expiresAt, () => this.#finish(current, notExecuted("timeout", QUEUED), null));
     this.#calls.run(
-      () => this.#checkAndSubmit(current),
+      () => {
+        queued.cancel();
+        return this.#checkAndSubmit(current);
+      },
       // A malformed change throws. Outside the task, that would crash the process, or block all later calls.
       (error) => {
         if (error !== null) this.#finish(current, error instanceof RaftError ? error : malformed(error), null);
@@ -122,7 +130,8 @@ export class HostRemoval {
     const { wanted, options, expiresAt } = current;
     const names = wanted.kind === "members" ? (wanted.remove ?? []) : [];
     // `submitChange` refuses the call itself if the host has stopped, or does not know a member.
-    if (!root.isUp || !hostsOf(root).some((id) => names.includes(memberName(id)))) return { options, warnings: [] };
+    if (!root.isUp || current.isAborted || !hostsOf(root).some((id) => names.includes(memberName(id))))
+      return { options, warnings: [] };
     yield* call((done) => submitRead(root, "linearizable", this.#remainingMs(current), done));
     const { configuration, configurationIndex, commitIndex } = root.running.raft;
     const expectedIndex = options.expectedIndex ?? configurationIndex;

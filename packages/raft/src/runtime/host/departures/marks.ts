@@ -4,7 +4,7 @@
  * 1. A leader changes its group's voters only after it has read group 0 linearizably in its term. So it knows every mark that an
  *    earlier leader has released, and it has applied any mark that it has released itself.
  * 2. It promotes no replica on a host that is marked or gone. For a retirement, placement/move-rules.ts sees to that.
- * 3. If the group's running voters are a quorum without the hosts of a removal, they must remain one.
+ * 3. If the group's voters are a quorum without the hosts of a removal, they must remain one, and so must those that are running.
  */
 import type { Configuration } from "../../../core/membership/configuration.js";
 import { hasQuorum } from "../../../core/membership/quorum.js";
@@ -12,7 +12,8 @@ import type { MemberId, Term } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { Group } from "../../group/group.js";
 import { submitRead } from "../../group/requests.js";
-import { hostsOf, hostsText, listOf, type Root } from "../host-view.js";
+import { memberName } from "../../member-id.js";
+import { hostsOf, hostsText, isHostDown, listOf, type Root } from "../host-view.js";
 import { termLedBy } from "./confirmed-leaders.js";
 
 /** The hosts of each removal in progress. Once its change is in the log of group 0, that entry takes the place of its mark. */
@@ -31,6 +32,15 @@ export function isBeingRemoved(root: Root, id: MemberId): boolean {
   return removalsIn(root).some((hosts) => hosts.includes(id));
 }
 
+/** What to add to a message about this marked host. A mark outlives a crash of its owner, whose call may still be going on. */
+export function adviceOnMark(root: Root, id: MemberId): string {
+  const list = listOf(root);
+  const marks = list === "notStarted" ? [] : [...list.marks.values()];
+  const owner = marks.find((mark) => mark.hosts.includes(id) && isHostDown(root, mark.owner))?.owner;
+  if (owner === undefined) return "";
+  return ` on ${memberName(owner)}, which is down: start ${memberName(owner)}, or remove it with host.membership.remove`;
+}
+
 export interface Surroundings {
   readonly hosts: readonly MemberId[];
   readonly removals: readonly (readonly MemberId[])[];
@@ -43,8 +53,9 @@ export function keepsReleases(now: Configuration, voters: readonly MemberId[], {
     const stays = (id: MemberId): boolean => hosts.includes(id) && !leaving.includes(id);
     if (voters.every(stays)) return true;
     if (voters.some((id) => !stays(id) && !now.voters.includes(id))) return false;
-    const serves = (configuration: Configuration): boolean => hasQuorum(configuration, (id) => stays(id) && isUp(id));
-    return !serves(now) || serves({ ...now, voters });
+    const keeps = (counts: (id: MemberId) => boolean): boolean =>
+      !hasQuorum(now, counts) || hasQuorum({ ...now, voters }, counts);
+    return keeps(stays) && keeps((id) => stays(id) && isUp(id));
   });
 }
 
@@ -95,7 +106,8 @@ export class MarkGuard {
     const root = this.#root;
     if (root.leader() === null) return "a group's voters change only while a majority of the hosts is running";
     const marked = running?.raft.configuration.members.flatMap(({ id }) => (isBeingRemoved(root, id) ? id : [])) ?? [];
-    return marked.length === 0 ? null : `the group must not come to depend on ${hostsText(marked)}, whose removal is in progress`;
+    if (marked[0] === undefined) return null;
+    return `the group must not come to depend on ${hostsText(marked)}, whose removal is in progress${adviceOnMark(root, marked[0])}`;
   }
 
   #hasRead(group: Group): boolean {

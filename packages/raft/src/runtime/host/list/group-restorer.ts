@@ -7,6 +7,7 @@ import { deadline, submitRead } from "../../group/requests.js";
 import type { SavedState } from "../../group/snapshots/backup-file.js";
 import type { Directory } from "../../process/data-directory.js";
 import { asError, call, type Task } from "../../task.js";
+import { isBeingRemoved } from "../departures/marks.js";
 import { isRemoved, type Root } from "../host-view.js";
 import type { HostedGroup, LocalGroups } from "../lifecycle/local-groups.js";
 import type { Reconciler } from "../lifecycle/reconciler.js";
@@ -62,6 +63,7 @@ export class GroupRestorer<Machine extends StateMachine> {
       if (own === undefined || directory === null) throw refused("unknownMember", "this host is not a member: add it first");
       // Until a number is recorded, nothing could give the group its other voters.
       if (placer.isOn && hostIn(yield* placer.recorded(own.id), own.id)?.stage !== "active") throw retiringHost(name);
+      if (isBeingRemoved(root, own.id)) throw retiringHost(name);
       const group = yield* this.#createEmpty(name, own);
       created = group;
       const empty = yield* this.#opened(group);

@@ -13,7 +13,7 @@ import type { Group } from "../../group/group.js";
 import { memberName } from "../../member-id.js";
 import type { ProcessResources } from "../../process/process-resources.js";
 import { type Backoff, BackoffPolicy } from "../backoff.js";
-import { isBeingRemoved, type MarkGuard } from "../departures/marks.js";
+import { adviceOnMark, isBeingRemoved, type MarkGuard } from "../departures/marks.js";
 import { electionTimeouts, type HostView, hostsText, isHostDown, placementOf, revisionOf } from "../host-view.js";
 import { type Capacity, MAX_REPLICAS } from "../list/capacity.js";
 import { isSettled, type LeaderView, mayComplete, nextStep, type Step } from "./move-rules.js";
@@ -270,7 +270,7 @@ export class Mover {
 
   #obstacleOf(group: Group, id: MemberId): string | null {
     if (isHostDown(this.#host.root, id)) return `${memberName(id)} is down: start it, or retire it`;
-    if (isBeingRemoved(this.#host.root, id)) return `${memberName(id)} is being removed`;
+    if (isBeingRemoved(this.#host.root, id)) return `${memberName(id)} is being removed${adviceOnMark(this.#host.root, id)}`;
     if (this.#capacity.isFull(id)) return `${memberName(id)} already has ${MAX_REPLICAS} replicas: add a host`;
     const failures = [this.#assignments.get(group)?.backoffs.get(id), this.#hostBackoffs.get(id)];
     return failures.find((failure) => this.#hostPolicy.applies(failure, id))?.reason ?? null;

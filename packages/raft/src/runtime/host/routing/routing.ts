@@ -81,7 +81,7 @@ export class Routing {
   /** A watch that has been accepted is not refused later. */
   #refusal(request: CallRequest): RaftError | null {
     const { name, operation, message, previous } = request;
-    if (this.#unacknowledged !== null) return notExecuted("closed", "this host is closed");
+    if (this.#unacknowledged !== null && this.#root.state !== "removed") return notExecuted("closed", "this host is closed");
     return (
       refuseIfStopped(this.#root) ??
       (operation === "command" ? refuseSize(this.#root, message) : null) ??

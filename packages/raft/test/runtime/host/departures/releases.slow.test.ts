@@ -5,16 +5,16 @@ import { submitChange } from "../../../../src/runtime/group/requests.js";
 import { isBeingRemoved } from "../../../../src/runtime/host/departures/marks.js";
 import { hostsOf, listOf } from "../../../../src/runtime/host/host-view.js";
 import type { RaftError } from "../../../../src/runtime/index.js";
-import { namesOf, PlacedHosts } from "../placement/placed-hosts.js";
+import { backupWith, namesOf, PlacedHosts } from "../placement/placed-hosts.js";
 import { CHANGE } from "../recovery-world.js";
 import { commandOf } from "../virtual-hosts.js";
 
 const manual = (names: string, standby = "") => new PlacedHosts(names, standby, { options: { placement: undefined } });
 const isMarked = (world: PlacedHosts, name: string, via: string) => isBeingRemoved(world.at(via).host.root, world.idOf(name));
 
-function start(world: PlacedHosts, via: string, wanted: WantedChange) {
+function start(world: PlacedHosts, via: string, wanted: WantedChange, timeoutMs = 120_000) {
   const call: { outcome?: RaftError | null } = {};
-  world.at(via).host.changeHosts(wanted, { ...CHANGE, timeoutMs: 120_000 }, (error) => Object.assign(call, { outcome: error }));
+  world.at(via).host.changeHosts(wanted, { ...CHANGE, timeoutMs }, (error) => Object.assign(call, { outcome: error }));
   return call;
 }
 
@@ -83,6 +83,68 @@ test.each(["restarts", "is removed"])("a mark is withdrawn when its caller's hos
   else world.changeHosts({ remove: "a" }, "b");
   world.until("the mark is gone", () => !isMarked(world, "d", "b"));
   expect(namesOf(hostsOf(world.at("b").host.root))).toContain("d");
+});
+
+test("a retirement that waits for the mark of a crashed host says how to end it", () => {
+  const world = new PlacedHosts("abcd").populate(8);
+  start(world, "a", { kind: "members", remove: ["d"] });
+  world.until("d is marked", () => isMarked(world, "d", "b"));
+  world.kill("a");
+  expect(() => world.retire("a", "b", 30_000)).toThrow("start a, or remove it with host.membership.remove");
+  world.changeHosts({ remove: "a" }, "b");
+  world.settle("b");
+  expect(world.groupsOn("d")).toEqual(world.groups);
+});
+
+test("a change that waits behind the check of a removal keeps its deadline", () => {
+  const { world, call } = heldRemoval();
+  const second = start(world, "a", { kind: "members", remove: ["f"] }, 2000);
+  world.run(2500);
+  expect(second.outcome).toMatchObject({ code: "timeout", outcome: "not-executed" });
+  world.restart("f");
+  world.until("d is removed", () => call.outcome === null);
+  expect([isMarked(world, "f", "a"), namesOf(hostsOf(world.at("a").host.root))]).toEqual([false, "abcef"]);
+});
+
+/** The group g on b, c and d has released d. The call has timed out, and its change waits for e, which is down. */
+function stagedReplacement() {
+  const world = manual("abcd", "e");
+  world.create("b", "g", ["b", "c", "d"]);
+  world.write("b", "g", 1);
+  world.transfer("b", "g", "b");
+  world.kill("e");
+  const call = start(world, "a", { kind: "members", add: [{ name: "e", address: world.at("e").address }], remove: ["d"] }, 8000);
+  world.until("the call has timed out", () => call.outcome?.outcome === "unknown");
+  world.run(1000);
+  return world;
+}
+
+test("a group cannot give up a failed voter that it will need after the removal", () => {
+  const world = stagedReplacement();
+  world.node("c", "g").fail("its database is read-only");
+  world.run(3000);
+  expect(() => changeGroup(world, "b", "g", { kind: "members", remove: ["c"] })).toThrow("must not come to depend on d");
+  world.restart("e");
+  world.until("d is removed", () => world.at("d").host.root.hasStopped);
+  world.restart("c");
+  expect(world.valuesOf("g")).toEqual([1]);
+});
+
+test("no group is restored on a host whose replacement is waiting", () => {
+  const world = stagedReplacement();
+  expect(() => world.restore("d", "restored", backupWith(1))).toThrow(expect.objectContaining({ reason: "hostRetiring" }));
+});
+
+test("a replaced host does not report ready while it stops, and then tells its callers why it has", async () => {
+  const world = stagedReplacement();
+  const api = world.api("d");
+  api.readiness();
+  world.run(3000);
+  world.restart("e");
+  const verdicts = new Set<boolean>();
+  for (; !world.at("d").host.root.hasStopped; await world.pass(1)) verdicts.add(api.readiness().ready);
+  expect([...verdicts]).toEqual([false]);
+  await expect(api.route("g").propose(commandOf(2))).rejects.toMatchObject({ code: "removed" });
 });
 
 test("a mark survives a snapshot of the list", () => {

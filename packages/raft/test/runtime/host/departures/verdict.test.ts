@@ -57,6 +57,7 @@ test.each([
   ["abc", "abcd", ["d"], "", false],
   ["abc", "abx", [], "", false],
   ["abx", "ax", [], "", false],
+  ["abc", "ac", ["c"], "b", false],
   ["abcde", "acde", ["c"], "", true],
   ["abcde", "acde", ["c"], "d", false],
   ["abc", "ab", ["b", "c"], "", false],
