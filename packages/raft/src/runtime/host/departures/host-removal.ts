@@ -177,8 +177,9 @@ export class HostRemoval {
     const { root } = this.#parts;
     const { force = false } = current.options;
     const isGivenUp = (name: string): boolean => force === true || (force !== false && force.includes(name));
-    const givesUpAt = Math.min(current.expiresAt, root.clock.now() + electionTimeouts(root, FORCED_TIMEOUTS));
-    for (; ; yield* pause(root)) {
+    const startedAt = root.clock.now();
+    const givesUpAt = Math.min(current.expiresAt, startedAt + electionTimeouts(root, FORCED_TIMEOUTS));
+    for (;;) {
       const round = yield* releases.nextRound();
       const [needed = [], unconfirmed = []] = [round.needed, round.unconfirmed].map((all) =>
         all.filter((name) => !isGivenUp(name)),
@@ -187,6 +188,10 @@ export class HostRemoval {
       if (needed.length > 0 || current.isAborted || (unconfirmed.length > 0 && now >= current.expiresAt))
         throw refusalOfRemoval(leaving, { ...round, needed, unconfirmed }, placementOf(root) !== null);
       if (round.unconfirmed.length === 0 || (unconfirmed.length === 0 && now >= givesUpAt)) return round;
+      // Each round makes every host report on all its groups, so the pauses grow to an election timeout.
+      const resumesAt = Math.min(current.expiresAt, now + Math.min(now - startedAt, electionTimeouts(root, 1)));
+      do yield* pause(root);
+      while (root.isUp && !current.isAborted && root.clock.now() < resumesAt);
     }
   }
 }

@@ -1,5 +1,5 @@
 /** A release must last until the host is gone, and the host must leave without failing a call. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { WantedChange } from "../../../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../../../src/runtime/group/requests.js";
 import { isBeingRemoved } from "../../../../src/runtime/host/departures/marks.js";
@@ -104,6 +104,16 @@ test("a change that waits behind the check of a removal keeps its deadline", () 
   world.restart("f");
   world.until("d is removed", () => call.outcome === null);
   expect([isMarked(world, "f", "a"), namesOf(hostsOf(world.at("a").host.root))]).toEqual([false, "abcef"]);
+});
+
+test("a removal that waits for a leader surveys the hosts only about once per election timeout", () => {
+  const world = manual("abc");
+  world.create("b", "g", ["b"]);
+  world.node("b", "g").fail("its database is read-only");
+  const surveys = vi.spyOn(world.at("a").host.surveys, "run");
+  const call = start(world, "a", { kind: "members", remove: ["c"] }, 20_000);
+  world.until("the removal is refused", () => call.outcome?.reason === "groupsStranded");
+  expect(surveys.mock.calls.filter(([{ groups }]) => groups === "all").length).toBeLessThan(30);
 });
 
 /** The group g on b, c and d has released d. The call has timed out, and its change waits for e, which is down. */
