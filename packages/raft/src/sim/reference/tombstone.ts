@@ -1,6 +1,7 @@
 /**
  * Rules for a former member that deletes its log, and later returns under the same ID. The dissertation (3.8) requires a new ID after such
  * a loss. The old one is safe only if the server keeps its term and vote, and gives no opinion on entries that it may once have had.
+ * These rules check Tombstones (docs/internals/invariants.md).
  */
 import type { LogPosition } from "../../core/index.js";
 import { configurationAt } from "./membership.js";

@@ -154,7 +154,9 @@ describe.each(KINDS)("a closed group whose state is %s", (_kind, pathOf) => {
       world.write("b", "g", 14);
       // Only an election can follow, and that needs the vote of a.
       for (const name of "ab") world.kill(name);
-      for (const name of "ab") world.start(name);
+      world.restart("a");
+      expect(world.isOpen("a")).toBe(true);
+      world.start("b");
       world.write("b", "g", 15);
       expect(world.values("a", "g")).toEqual(upTo(15));
     }

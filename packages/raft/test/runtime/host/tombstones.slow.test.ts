@@ -171,6 +171,7 @@ describe.each(KINDS)("a former member whose state is %s", (_kind, pathOf) => {
         ["b"],
       ]);
     }
+    expect(raftOf(world, "a")?.recovering !== null).toBe(log === "damaged");
     world.awaitClosed("a");
     world.restart("b");
     world.until("a votes", () => raftOf(world, "b")?.configuration.voters.length === 2);
@@ -275,22 +276,23 @@ describe("nothing is deleted", () => {
     expect(raftOf(world, name)?.role).toBe("leader");
   });
 
-  test.each(["is still a member", "has left again"])("after a late response, if the replica has resumed and %s", (mode) => {
-    const world = newWorld("ab");
-    world.fillAndMove("a", "b");
-    const responses = holdResponses();
-    world.until("b has responded", () => responses.count > 0);
-    world.changeGroup("b", "g", { add: "a" });
-    world.write("b", "g", 13);
-    if (mode === "has left again") world.changeGroup("b", "g", { remove: "a" });
-    world.run(1000);
-    world.kill("b");
-    if (mode === "has left again") world.awaitClosed("a");
-    else world.node("a", "g").fail("a bug");
-    world.run(5000);
-    responses.deliver();
-    expectKept(world);
-  });
+  test.each(["at once", "after a further request", "after it has acknowledged more"])(
+    "after a late response, if the replica has resumed and stopped again (%s)",
+    (moment) => {
+      const world = newWorld("ab");
+      world.fillAndMove("a", "b");
+      const responses = holdResponses();
+      world.until("b has responded", () => responses.count > 0);
+      if (moment === "after it has acknowledged more") world.changeGroup("b", "g", { add: "a" });
+      else world.reopen("b", "a");
+      world.kill("b");
+      world.run(100);
+      world.node("a", "g").fail("a bug");
+      world.run(moment === "at once" ? 100 : 5000);
+      responses.deliver();
+      expectKept(world);
+    },
+  );
 });
 
 test("a deletion that fails is reported once, and is finished before the group starts again", () => {
@@ -302,6 +304,7 @@ test("a deletion that fails is reported once, and is finished before the group s
   expect(world.warnings("a")).toBe(
     'the data of group "g", which has left this host, cannot be deleted: the database is busy; retrying',
   );
+  expect(world.isDeleted("a")).toBe(false);
   startChange(world, "b", { add: "a" });
   world.run(5000);
   expect(world.isOpen("a")).toBe(false);
@@ -369,7 +372,7 @@ test("a member that returns below the former start of its log can be closed and 
   Object.assign(world.at("b").host.root.options, { snapshotLogEntries: 100_000 });
   world.fill("b", "g", 1, ["b"]);
   world.changeGroup("b", "g", { add: "a" });
-  for (const value of upTo(30)) world.write("b", "g", value, value > 28 ? LARGE : 4);
+  for (const value of upTo(30)) world.write("b", "g", value, value === 1 || value > 28 ? 2 * LARGE : 4);
   world.changeGroup("b", "g", { remove: "a" });
   world.awaitDeleted("a");
   startChange(world, "b", { add: "a" });
