@@ -145,7 +145,7 @@ describe.each(KINDS)("a former member whose state is %s", (_kind, pathOf) => {
     world.fill("a", "g", 1, ["a"]);
     world.changeGroup("a", "g", { add: "b" });
     world.changeGroup("a", "g", { remove: "b" });
-    for (const value of [LARGE, MARKED, ...upTo(60)]) world.write("a", "g", value, LARGE);
+    for (const value of [MARKED, ...upTo(60)]) world.write("a", "g", value, value === MARKED ? 64 : LARGE);
     world.changeGroup("a", "g", { add: "b" });
     world.changeGroup("b", "g", { remove: "a" });
     const values = world.values("b", "g");
