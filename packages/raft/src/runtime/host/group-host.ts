@@ -30,6 +30,7 @@ import { Farewell } from "./departures/farewell.js";
 import { HostRemoval } from "./departures/host-removal.js";
 import { MarkGuard } from "./departures/marks.js";
 import { Retirements } from "./departures/retirements.js";
+import { WaitingRemoval } from "./departures/waiting-removal.js";
 import { FormatGate } from "./format-gate.js";
 import { GroupCensus } from "./health/group-census.js";
 import { HostReadiness } from "./health/host-readiness.js";
@@ -82,6 +83,7 @@ export interface GroupHostOptions<Machine extends StateMachine> {
 
 interface StartedParts {
   readonly removal: HostRemoval;
+  readonly waitingRemoval: WaitingRemoval;
   readonly retirements: Retirements;
   readonly balancer: LeaderBalancer | null;
 }
@@ -193,6 +195,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const mustMove = (group: Group): boolean => placer.mover.mustMove(group);
     this.#startedParts = {
       removal: new HostRemoval(parts),
+      waitingRemoval: new WaitingRemoval(parts),
       retirements: new Retirements(parts, placer.announcements),
       balancer: this.#options.balanceLeaders === true ? new LeaderBalancer(this, this.#process, mustMove) : null,
     };
@@ -229,9 +232,11 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       keep: (group) => this.#local.foreign.keep(group),
       membersChanged: () => warnings().membersChanged(),
       mayChangeVoters: (group, voters) =>
-        group === this.root || (this.guard.allows(group, voters) && this.placer.mover.mayPromote(group)),
+        group === this.root
+          ? this.#started?.waitingRemoval.mayComplete() === true
+          : this.guard.allows(group, voters) && this.placer.mover.mayPromote(group),
       beforeChange: (group, done) => (group === this.root ? done() : this.guard.prepare(group, done)),
-      obstacleToChange: (group) => (group === this.root ? null : this.guard.obstacleOf(group)),
+      obstacleToChange: (group) => (group === this.root ? this.#objectionToChange : this.guard.obstacleOf(group)),
       leave: (done) => {
         this.farewell.isRemoved = true;
         this.onRemoved(() => this.#stopGroups(true, done));
@@ -256,8 +261,11 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   }
 
   #warningsOfHost(): readonly string[] {
-    const { warning } = this.placer;
-    return [...(warning === null ? [] : [warning]), ...this.#removals.warnings];
+    return [this.placer.warning, this.#objectionToChange, ...this.#removals.warnings].filter((warning) => warning !== null);
+  }
+
+  get #objectionToChange(): string | null {
+    return this.#startedParts?.waitingRemoval.objection ?? null;
   }
 
   #stoppedGroups(): readonly number[] {

@@ -221,4 +221,12 @@ export const PLACEMENT: readonly Mutant[] = [
       replace: '(host.stage === "active") === (stage === "active")',
     },
   ]),
+  ...bugsIn(`${RUNTIME}/host/departures/removal-marks.ts`, { file: RELEASES, test: "is checked again" }, [
+    {
+      id: "PM25",
+      title: "a replacement that has waited completes without another check",
+      find: "isLeft && !awaitsChange(root, mark)",
+      replace: "isLeft",
+    },
+  ]),
 ];

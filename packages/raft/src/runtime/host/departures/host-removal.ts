@@ -112,6 +112,7 @@ export class HostRemoval {
       if (error?.outcome !== "not-executed") for (const warning of warnings) root.warning(warning);
       this.#finish(current, error, result === null || warnings.length === 0 ? result : { ...result, warnings });
     });
+    if (current.mark !== null && (current.options.force ?? false) !== false) this.#marks.withdraw(current.mark);
   }
 
   /** After a refusal, the hosts take replicas again by the time that the caller hears of it. */
@@ -120,7 +121,7 @@ export class HostRemoval {
     current.isAborted = true;
     const settle = (): void => (isAborted ? undefined : current.settle(error, result));
     if (mark !== null && error?.outcome === "not-executed") return this.#marks.withdraw(mark, settle);
-    if (mark !== null) this.#marks.withdraw(mark);
+    if (mark !== null) this.#marks.release(mark);
     settle();
   }
 

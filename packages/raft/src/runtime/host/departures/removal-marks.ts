@@ -9,7 +9,12 @@ import type { ProposeResult } from "../../api/node.js";
 import { submitProposal } from "../../group/requests.js";
 import { call, type Task } from "../../task.js";
 import { hostsOf, listOf, type StartedRoot } from "../host-view.js";
-import { encodeMark, encodeUnmark } from "../list/group-list.js";
+import { encodeMark, encodeUnmark, type RemovalMark } from "../list/group-list.js";
+
+/** Whether the change that removes the marked hosts is staged. It keeps its mark, so that it is checked again (waiting-removal.ts). */
+export function awaitsChange({ running }: StartedRoot, { hosts }: RemovalMark): boolean {
+  return running.raft.configuration.staged?.remove.some((id) => hosts.includes(id)) === true;
+}
 
 export class RemovalMarks {
   readonly #root: StartedRoot;
@@ -22,7 +27,7 @@ export class RemovalMarks {
     this.#root = root;
   }
 
-  /** Returns the mark's index, which the caller must pass to `withdraw`. */
+  /** Returns the mark's index, which the caller must pass to `release` or `withdraw`. */
   *set(hosts: readonly MemberId[], timeoutMs: number): Task<Index> {
     const command = encodeMark({ owner: this.#root.running.raft.id, hosts });
     this.#proposals += 1;
@@ -33,6 +38,11 @@ export class RemovalMarks {
     } finally {
       this.#proposals -= 1;
     }
+  }
+
+  /** The mark's call has ended, and `tick` withdraws it once its change is no longer staged. */
+  release(index: Index): void {
+    this.#held.delete(index);
   }
 
   /** Calls back after one attempt. If that fails, `tick` repeats it. */
@@ -50,7 +60,9 @@ export class RemovalMarks {
     const root = this.#root;
     if (this.#proposals > 0) return;
     const { id, role } = root.running.raft;
-    for (const [index, { owner }] of listOf(root).marks)
-      if (owner === id ? !this.#held.has(index) : role === "leader" && !hostsOf(root).includes(owner)) this.withdraw(index);
+    for (const [index, mark] of listOf(root).marks) {
+      const isLeft = mark.owner === id ? !this.#held.has(index) : role === "leader" && !hostsOf(root).includes(mark.owner);
+      if (isLeft && !awaitsChange(root, mark)) this.withdraw(index);
+    }
   }
 }

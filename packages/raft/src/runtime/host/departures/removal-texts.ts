@@ -7,21 +7,23 @@ import { type Round, remedyFor } from "./releases.js";
 
 const GROUPS_PER_WARNING = 100;
 
-export function refusalOfRemoval(leaving: readonly MemberId[], round: Round, isPlaced: boolean): RaftError {
+export function objectionTo(leaving: readonly MemberId[], round: Round, isPlaced: boolean): string {
   const { needed, unconfirmed, down } = round;
   const hosts = hostsText(leaving);
   const move = isPlaced
     ? "move the groups away with host.retire (quorate member retire)"
     : "replace the departing and the missing voters through host.group(name).membership (quorate member with --group)";
   const others = down.filter((id) => !leaving.includes(id));
-  const problem =
-    needed.length > 0
-      ? `removing ${hosts} would leave ${groupsText(needed)} without a quorum: ${others.length > 0 ? `start ${hostsText(others)}, or ` : ""}${move}`
-      : `no leader of ${groupsText(unconfirmed)} has confirmed that a quorum remains without ${hosts}: ${remedyFor(unconfirmed[0] ?? "", round)}`;
+  return needed.length > 0
+    ? `removing ${hosts} would leave ${groupsText(needed)} without a quorum: ${others.length > 0 ? `start ${hostsText(others)}, or ` : ""}${move}`
+    : `no leader of ${groupsText(unconfirmed)} has confirmed that a quorum remains without ${hosts}: ${remedyFor(unconfirmed[0] ?? "", round)}`;
+}
+
+export function refusalOfRemoval(leaving: readonly MemberId[], round: Round, isPlaced: boolean): RaftError {
   return new RaftError(
     "votersNotReady",
-    `${problem}. Only if a group's majority is permanently lost, give that group up with force: [name] (--force-group NAME)`,
-    { outcome: "not-executed", retry: "never", reason: "groupsStranded", value: [...needed, ...unconfirmed] },
+    `${objectionTo(leaving, round, isPlaced)}. Only if a group's majority is permanently lost, give that group up with force: [name] (--force-group NAME)`,
+    { outcome: "not-executed", retry: "never", reason: "groupsStranded", value: [...round.needed, ...round.unconfirmed] },
   );
 }
 

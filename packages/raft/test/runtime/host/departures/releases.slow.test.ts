@@ -135,8 +135,8 @@ test("a group cannot give up a failed voter that it will need after the removal"
   world.run(3000);
   expect(() => changeGroup(world, "b", "g", { kind: "members", remove: ["c"] })).toThrow("must not come to depend on d");
   world.restart("e");
-  world.until("d is removed", () => world.at("d").host.root.hasStopped);
   world.restart("c");
+  world.until("d is removed", () => world.at("d").host.root.hasStopped);
   expect(world.valuesOf("g")).toEqual([1]);
 });
 
@@ -231,4 +231,26 @@ test.each(["c", "d"])("the hosts can change while %s runs release 0.13.0", (olde
   world.changeHosts({ remove: "d" });
   world.settle();
   for (const group of world.groups) expect([world.votersOf(group), world.valuesOf(group)]).toEqual(["abc", [1]]);
+});
+
+test.each([false, true])("a replacement that has waited for its new host is checked again, unless forced (%s)", (force) => {
+  const world = manual("abcd", "e");
+  world.create("b", "g", ["b", "c", "d"]);
+  world.write("b", "g", 1);
+  world.kill("e");
+  const wanted = { kind: "members", remove: ["d"], add: [{ name: "e", address: world.at("e").address }] } as const;
+  world.result((done) => world.at("a").host.changeHosts(wanted, { ...CHANGE, force, untilCommitted: true }, done));
+  world.node("c", "g").fail("the database is corrupt");
+  world.restart("e", { join: true });
+  world.run(20_000);
+  const hosts = () => namesOf(hostsOf(world.at("a").host.root));
+  expect(hosts()).toBe(force ? "abce" : "abcde");
+  if (force) return;
+  expect(world.hosts.flatMap(({ host }) => host.root.status().warnings).join()).toContain(
+    'would leave group "g" without a quorum',
+  );
+  world.restart("c");
+  world.until("d is gone", () => hosts() === "abce");
+  world.run(5000);
+  expect([world.valuesOf("g"), isMarked(world, "d", "a")]).toEqual([[1], false]);
 });

@@ -1,0 +1,68 @@
+/**
+ * Repeats the verdict before a replacement of hosts completes, on the leader of group 0. The change can wait for its new hosts long
+ * after its call has ended, and a replica can fail meanwhile. A forced change has no mark, and is not held back.
+ */
+import type { Index, Micros } from "../../../core/types.js";
+import { runTask } from "../../task.js";
+import { electionTimeouts, listOf, placementOf } from "../host-view.js";
+import { type ReleaseParts, Releases } from "./releases.js";
+import { awaitsChange } from "./removal-marks.js";
+import { objectionTo } from "./removal-texts.js";
+
+/** The election timeouts between two checks, each of which makes every host report on all its groups. */
+const CHECK_TIMEOUTS = 5;
+
+interface Check {
+  readonly mark: Index;
+  readonly releases: Releases;
+  /** Infinite while a round is in progress. */
+  nextAt: Micros;
+  holdsUntil: Micros;
+  objection: string | null;
+}
+
+export class WaitingRemoval {
+  readonly #parts: ReleaseParts;
+  #check: Check | null = null;
+
+  constructor(parts: ReleaseParts) {
+    this.#parts = parts;
+  }
+
+  /** Why the staged change of group 0 is held back, or null. */
+  get objection(): string | null {
+    const check = this.#check;
+    const { root } = this.#parts;
+    return check !== null && root.running.raft.role === "leader" && listOf(root).marks.has(check.mark) ? check.objection : null;
+  }
+
+  /** The core asks in every turn once the new hosts have caught up. */
+  mayComplete(): boolean {
+    const { root } = this.#parts;
+    const [mark, { hosts = [] } = {}] = [...listOf(root).marks].find(([, each]) => awaitsChange(root, each)) ?? [];
+    if (mark === undefined) return true;
+    if (this.#check?.mark !== mark) {
+      const releases = new Releases(this.#parts, { kind: "removal", leaving: hosts }, mark);
+      this.#check = { mark, releases, nextAt: 0, holdsUntil: 0, objection: null };
+    }
+    const check = this.#check;
+    if (root.clock.now() < check.holdsUntil) return true;
+    if (root.clock.now() < check.nextAt) return false;
+    check.nextAt = Number.POSITIVE_INFINITY;
+    runTask(
+      () => check.releases.nextRound(),
+      (_error, round) => {
+        const now = root.clock.now();
+        check.nextAt = now + electionTimeouts(root, CHECK_TIMEOUTS);
+        if (round === null) return;
+        const isReleased = round.needed.length + round.unconfirmed.length === 0;
+        check.objection = isReleased
+          ? null
+          : `the change of hosts is waiting: ${objectionTo(hosts, round, placementOf(root) !== null)}`;
+        if (isReleased) check.holdsUntil = now + electionTimeouts(root, 1);
+        root.running.driver.schedule();
+      },
+    );
+    return false;
+  }
+}
