@@ -261,6 +261,7 @@ describe("a key that only initial has", () => {
     increments: (state: State) => ((state.stats.visits as number) += 1),
     multiplies: (state: State) => (state.total += 10 * (state.rate as number)),
     concatenates: (state: State) => (state.name += "!"),
+    formats: (state: State) => (state.stats = { [`$${10 * (state.rate as number)}`]: 1 }),
     pushes: (state: State) => void (state.log as string[]).push(""),
     defaults: (state: State) => (state.rate = (state.rate ?? 0) + 1),
     storesNaN: (state: State) => (state.total = Number.NaN),
@@ -273,11 +274,64 @@ describe("a key that only initial has", () => {
       defineMachine({ version, initial: after, commands }),
     ).client;
 
-  test.each(["increments", "multiplies", "concatenates", "pushes"] as const)("fails a command that %s it", async (name) => {
-    for (const client of [deployed(1), deployed(2)]) {
-      await expect(client.run(name)).rejects.toThrow(/initial has state\.name, .* assign the key in a migration/);
-      expect(await client.read((state) => state)).toEqual({ total: 0, stats: {} });
+  test.each(["increments", "multiplies", "concatenates", "formats", "pushes"] as const)(
+    "fails a command that %s it",
+    async (name) => {
+      for (const client of [deployed(1), deployed(2)]) {
+        await expect(client.run(name)).rejects.toThrow(/initial has state\.name, .* assign the key in a migration/);
+        expect(await client.read((state) => state)).toEqual({ total: 0, stats: {} });
+      }
+    },
+  );
+
+  test.each(["increments", "concatenates"] as const)("fails a command that %s it, whatever text it is given", async (name) => {
+    await expect(deployed(1).run(name, "NaN is undefined")).rejects.toThrow(/initial has state\.name/);
+  });
+
+  test.each(["emits", "schedules"] as const)("fails a command that %s NaN", async (name) => {
+    const release = (initial: { rate?: number }) =>
+      defineMachine({
+        version: 1,
+        initial,
+        events: {} as { charged: number },
+        commands: {
+          charge(_state, _amount: number): void {},
+          emits(state): void {
+            this.emit("charged", 10 * (state.rate as number));
+          },
+          schedules(state): void {
+            this.after(1000, "charge", 10 * (state.rate as number));
+          },
+        },
+      });
+    const { client } = createTestMachine(release({})).deploy(release({ rate: 2 }));
+    await expect(client[name]()).rejects.toThrow(/initial has state\.rate/);
+  });
+
+  test("does not affect a program that has deleted it, whatever text it handles", async () => {
+    const ids = ["x7NaNq", "k2PzRw"];
+    const { client } = createTestMachine(
+      defineMachine({
+        version: 1,
+        initial: { welcome: "hello" } as Record<string, string>,
+        commands: {
+          put: (state, key: string, text: string) => void (state[key] = text),
+          remove: (state, key: string) => delete state[key],
+          newest: (state) => Object.values(state).at(-1),
+          randomId: () => ids.shift(),
+          greet(state) {
+            if ("welcome" in state) throw new Error("already greeted");
+            return state["bug"];
+          },
+        },
+      }),
+    );
+    await client.remove("welcome");
+    for (const text of ["undefined", "x is undefined"]) {
+      await client.put("bug", text);
+      expect([await client.newest(), await client.greet()]).toEqual([text, text]);
     }
+    expect(await client.randomId()).toBe("x7NaNq");
   });
 
   test("does not affect a command that expects its absence, or means to store NaN", async () => {

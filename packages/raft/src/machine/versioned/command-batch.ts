@@ -36,7 +36,7 @@ import {
   type Step,
 } from "./entries.js";
 import { describeFailure } from "./location.js";
-import { countTraces, describeMissing } from "./missing-keys.js";
+import { describeMissing, Traces } from "./missing-keys.js";
 import { describeOversize } from "./oversize.js";
 import type { Pipeline } from "./pipeline.js";
 import { BacklogFull, type Scope } from "./staged-backlog.js";
@@ -250,19 +250,27 @@ export class CommandBatch {
     checkPlaced(drafts);
     addUncopied(this.#newMeter(), changes);
     const encoded = encodeResult(this.#applied.definition.codec, result, drafts.meter);
-    if (this.#missing.length > 0) this.#checkMissingKeys(work, countTraces(changes, result));
+    if (this.#missing.length > 0) this.#checkMissingKeys(work, this.#tracesOf(result, changes, steps));
     return this.#entry(work.name, encoded, changes, steps);
   }
 
-  /** NaN can be intended. It is not if no argument explains it, and it disappears when the command runs with the missing keys. */
-  #checkMissingKeys(work: Work, traces: number): void {
-    if (traces === 0 || countTraces([], work.args()) > 0) return;
-    const filled = this.#attempt(work, [], true).outcome;
+  #tracesOf(result: unknown, changes: readonly DraftChange[], steps: readonly Step[]): Traces {
+    const { codec } = this.#applied.definition;
+    const added = steps.flatMap((step) => (step.kind === "add" ? (splitCommand(step.message) ?? []) : []));
+    return new Traces([result, changes.map(({ members }) => members), added.map(({ args }) => decode(codec, args))]);
+  }
+
+  /** NaN can be intended. It is not if no argument is NaN, and it disappears when the command runs with the missing keys. */
+  #checkMissingKeys(work: Work, traces: Traces): void {
+    const hasNaN = traces.nans > 0 && new Traces(work.args()).nans === 0;
+    if (!hasNaN && !traces.hasText) return;
+    const { outcome, scope } = this.#attempt(work, [], true);
     try {
-      if (!filled.ok || countTraces(filled.drafts.changes(), filled.result) < traces)
+      const filled = outcome.ok ? this.#tracesOf(outcome.result, outcome.drafts.changes(), scope.steps) : new Traces(null);
+      if ((hasNaN && filled.nans < traces.nans) || traces.isCompletedBy(filled))
         throw new InvalidValue(`it computed with undefined, because ${describeMissing(this.#missing)}`);
     } finally {
-      filled.drafts.close(AFTER_ITS_CALL);
+      outcome.drafts.close(AFTER_ITS_CALL);
     }
   }
 

@@ -4,7 +4,6 @@
  * The missing key alone proves nothing. A command may have deleted it, or the code may supply a default, so neither refusing to
  * start nor restoring its initial value would be right.
  */
-import type { Change } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { decode } from "../values/round-trip.js";
 import { entriesOf, kindOf, pathTo } from "../values/values.js";
@@ -58,17 +57,39 @@ function isMissing(state: object, path: Path): boolean {
   return parent !== null && !Object.hasOwn(parent, path.at(-1) as string);
 }
 
-/** Counts what computing with `undefined` leaves behind in a command's changes and result. */
-export function countTraces(changes: readonly Change[], result: unknown): number {
-  return tracesIn([result, changes.map(({ members }) => members)]);
-}
+const TRACE = /undefined|NaN/;
 
-function tracesIn(value: unknown): number {
-  if (typeof value === "string") return Number(value.includes("undefined") || value.includes("NaN"));
-  if (kindOf(value) === null) return Number(Number.isNaN(value instanceof Date ? value.getTime() : value));
-  let count = 0;
-  for (const [key, member] of entriesOf(value as object)) count += tracesIn(key) + tracesIn(member);
-  return count;
+/** What a call has produced or was given, as far as computing with `undefined` can show in it. */
+export class Traces {
+  nans = 0;
+  readonly #texts = new Set<string>();
+
+  constructor(value: unknown) {
+    this.#add(value);
+  }
+
+  #add(value: unknown): void {
+    if (typeof value === "string") this.#texts.add(value);
+    else if (kindOf(value) === null) this.nans += Number(Number.isNaN(value instanceof Date ? value.getTime() : value));
+    else for (const entry of entriesOf(value as object)) for (const each of entry) this.#add(each);
+  }
+
+  get hasText(): boolean {
+    return [...this.#texts].some((text) => TRACE.test(text));
+  }
+
+  /**
+   * Whether `other` has one of these texts with a value in place of its trace, such as "$20" for "$NaN". The trace alone proves
+   * nothing, because stored text and random IDs can contain it.
+   */
+  isCompletedBy(other: Traces): boolean {
+    const candidates = [...other.#texts].filter((text) => !this.#texts.has(text));
+    return [...this.#texts].some((text) => {
+      const [start = "", ...rest] = other.#texts.has(text) ? [] : text.split(TRACE);
+      const end = rest.at(-1);
+      return end !== undefined && start + end !== "" && candidates.some((each) => each.startsWith(start) && each.endsWith(end));
+    });
+  }
 }
 
 export function describeMissing(paths: readonly Path[]): string {
