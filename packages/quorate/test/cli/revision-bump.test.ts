@@ -20,6 +20,12 @@ test("each restore of a backup starts at the time in microseconds", () => {
   expect([raised(23, NOW_MS), raised(23, NOW_MS + 1)]).toEqual([NOW_MS * 1000, NOW_MS * 1000 + 1000]);
 });
 
+test("a later restore is ahead of an earlier one, also soon after the backup's own cluster was restored", () => {
+  const from = NOW_MS * 1000 + 23;
+  for (let ms = NOW_MS + 1; ms < NOW_MS + 3_600_000; ms += 60_000)
+    expect(raised(from, ms + 1000) - raised(from, ms)).toBeGreaterThanOrEqual(500_000);
+});
+
 test("the revision rises by a billion even if the clock is behind", () => {
   expect(raised(23, 0)).toBe(1e9 + 23);
   expect(raised(NOW_MS * 1000, NOW_MS)).toBe(NOW_MS * 1000 + 1e9);

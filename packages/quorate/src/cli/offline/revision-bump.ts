@@ -12,7 +12,8 @@ const MIN_INCREASE = 1_000_000_000;
 
 /**
  * The clock keeps a second restore of the same backup ahead of the cluster that the first one created, which can catch up only with
- * more than a million writes per second.
+ * more than a million writes per second. While the minimum increase is ahead of the clock, it grows at half that rate instead, so that
+ * the clock overtakes it.
  */
 function defaultIncrease(machine: KvMachine): number {
   const from = machine.currentRevision;
@@ -21,7 +22,9 @@ function defaultIncrease(machine: KvMachine): number {
     throw new Refusal(
       "the data has no write of the key-value store, so it may belong to a custom state machine: pass --bump-revision 0 to keep it as it is. For a store, pass --bump-revision 1000000000 --mark-compacted",
     );
-  const to = Math.max(from + MIN_INCREASE, Date.now() * 1000);
+  const now = Date.now() * 1000;
+  const elapsed = Math.max(0, now - from);
+  const to = Math.max(from + MIN_INCREASE + Math.floor(elapsed / 2), now);
   if (to > MAX_BUMPED_REVISION)
     throw new Refusal(
       `the revision would rise from ${from} to ${to}, but must not exceed ${MAX_BUMPED_REVISION}: check this machine's clock, or choose an amount with --bump-revision and --mark-compacted`,

@@ -112,14 +112,14 @@ export const OFFLINE: readonly Mutant[] = [
     {
       id: "OF32",
       title: "a second restore of a backup reuses the revisions of the first",
-      find: "Math.max(from + MIN_INCREASE, Date.now() * 1000)",
-      replace: "from + MIN_INCREASE",
+      find: "Math.max(0, now - from)",
+      replace: "0",
     },
     {
       id: "OF33",
       title: "a restore on a machine whose clock is behind reuses the lost revisions",
-      find: "Math.max(from + MIN_INCREASE,",
-      replace: "Math.max(from + 1,",
+      find: "Math.max(from + MIN_INCREASE +",
+      replace: "Math.max(from + 1 +",
     },
     {
       id: "OF34",
