@@ -2,11 +2,13 @@
  * Promise-based wrappers that run the tools in runtime/offline on the local file system. The tools lock the data directory, so
  * they cannot run while a node is using it.
  */
+import { EMPTY_BYTES } from "./core/types.js";
 import { createClock, createDisk, createRandom, locateFile } from "./platform/index.js";
 import { checkFactory } from "./runtime/api/machine-factory.js";
 import { BOOLEAN, FUNCTION, numberFrom, objectOf, readOption, readOptions, STRING } from "./runtime/api/option-rules.js";
 import type { BackupSummary } from "./runtime/group/snapshots/backup-file.js";
 import type { Disk, StateMachine } from "./runtime/index.js";
+import { replaceFile } from "./runtime/log/replace-file.js";
 import {
   checkPaths,
   checkRewrite,
@@ -202,7 +204,16 @@ export async function restoreDirectory<Machine extends StateMachine>(
   const { disk, name } = locateFile(file);
   const ports = { clock: createClock(), random: createRandom() };
   const target = observed(createDisk(directory), options);
-  return promised(() => restoreBackup(observed(disk, options), name, target, ports, cluster, rewrite));
+  const made = await promised(() => restoreBackup(observed(disk, options), name, target, ports, cluster, rewrite));
+  if (rewrite === undefined) await markAsIs(directory);
+  return made;
+}
+
+/** An empty file in a directory whose state has gone back in time without a rewrite. Nodes ignore it, but a store refuses to start. */
+export const AS_IS_FILE = "restored-as-is";
+
+function markAsIs(directory: string): Promise<void> {
+  return promised(() => replaceFile(createDisk(directory), AS_IS_FILE, EMPTY_BYTES));
 }
 
 /**
@@ -272,5 +283,7 @@ export async function recoverDirectory<Machine extends StateMachine>(
   request = readRecoveryRequest("recoverDirectory", request);
   checkRewrite(rewrite);
   const ports = { clock: createClock(), random: createRandom() };
-  return promised(() => recoverOnDisk(createDisk(directory), createDisk(into), ports, request, rewrite));
+  const made = await promised(() => recoverOnDisk(createDisk(directory), createDisk(into), ports, request, rewrite));
+  if (rewrite === undefined) await markAsIs(into);
+  return made;
 }

@@ -41,6 +41,7 @@ import { blameMemory, nodeOptions } from "./options/node-options.js";
 import { withoutPeerSchemes } from "./options/peer-addresses.js";
 import type { ServerOptions } from "./options/table.js";
 import { resetRootPasswordIfAsked } from "./password-reset.js";
+import { refuseIfRestoredAsIs } from "./restored-as-is.js";
 
 /** Whether a member is ready, and if not, what it is waiting for. */
 export interface Readiness {
@@ -151,6 +152,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   const memoryLimitBytes = availableMemory(options.memoryBytes);
   const memory = planMemory(memoryLimitBytes);
   checkFits(options.directory, memory.maxDataBytes);
+  refuseIfRestoredAsIs(options.directory);
   const setup: Setup = { options, listenClient, extras, warn, memory, memoryLimitBytes, member: null, backend: null };
   const front = await openFrontEnd(setup);
   const { leaders, metrics, consoles, port, notReadyReason } = front;

@@ -93,5 +93,7 @@ test.each(RELEASES)("a backup of the $release release is restored", async ({ rel
   const directory = join(folder, `${release}-restored`);
   await restoreDirectory(file, directory, { name: "r", address: "127.0.0.1:1", token: "restored" });
   const { "late/5": _notCommitted, ...committed } = EXPECTED;
+  await expect(check("r", directory, "restored", committed, leases)).rejects.toThrow(/fencing tokens would go backwards/);
+  rmSync(join(directory, "restored-as-is"));
   await check("r", directory, "restored", committed, leases);
 });

@@ -310,12 +310,13 @@ describe("a key that only initial has", () => {
 
   test("does not affect a program that has deleted it, whatever text it handles", async () => {
     const ids = ["x7NaNq", "k2PzRw"];
+    const initial: Record<string, string> = { welcome: "hello" };
     const { client } = createTestMachine(
       defineMachine({
         version: 1,
-        initial: { welcome: "hello" } as Record<string, string>,
+        initial,
         commands: {
-          put: (state, key: string, text: string) => void (state[key] = text),
+          put: (state, key: string, text: string) => void Object.assign(state, { [key]: text }),
           remove: (state, key: string) => delete state[key],
           newest: (state) => Object.values(state).at(-1),
           randomId: () => ids.shift(),

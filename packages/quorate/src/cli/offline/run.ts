@@ -26,6 +26,7 @@ import {
 } from "@quorate/raft/internal";
 import { hasLiveNode, hasLiveSocket } from "../../embedded/attach.js";
 import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
+import { acceptAsIs } from "../../server/restored-as-is.js";
 import { CommandFailure, type ExitCode, isExpected, messageOf, usage } from "../failure.js";
 import { printable } from "../output/table.js";
 import { deleteAbandoned, deleteOlder, nextInSeries, readHead } from "./backup-series.js";
@@ -237,6 +238,7 @@ async function restore(command: Command<"restore">, host: OfflineHost): Promise<
   const made = await withProgress(host, (progress) =>
     intoNewDirectory(directory, () => restoreDirectory(file, directory, cluster, bump, progress.options)),
   );
+  acceptAsIs(directory);
   if (cluster.address === NO_ADDRESS) await recordToken(directory, cluster.token);
   const lines = [
     summaryLine(file, made.backup),
@@ -275,6 +277,7 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
     return 1;
   }
   const made = await recoverDirectory(directory, into, request, bump);
+  acceptAsIs(into);
   const marked =
     made.unmarked === null
       ? `${directory}: unchanged, but marked so that no node starts there (file do-not-start)`

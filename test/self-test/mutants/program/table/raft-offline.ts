@@ -108,6 +108,14 @@ export const OFFLINE: readonly Mutant[] = [
       caughtBy: { file: "runtime/offline/backup-end" },
     },
   ]),
+  ...bugsIn("packages/quorate/src/server/restored-as-is.ts", "released/data", [
+    {
+      id: "OF35",
+      title: "a store that the library has restored reuses the lost revisions",
+      find: "if (!existsSync(mark)) return;",
+      replace: 'if (mark !== "") return;',
+    },
+  ]),
   ...bugsIn("packages/quorate/src/cli/offline/revision-bump.ts", "cli/revision-bump", [
     {
       id: "OF32",
