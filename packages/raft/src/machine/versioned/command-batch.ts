@@ -264,13 +264,13 @@ export class CommandBatch {
   #checkMissingKeys(work: Work, traces: Traces): void {
     const hasNaN = traces.nans > 0 && new Traces(work.args()).nans === 0;
     if (!hasNaN && !traces.hasText) return;
-    const { outcome, scope } = this.#attempt(work, [], true);
+    const { outcome: rerun, scope } = this.#attempt(work, [], true);
     try {
-      const filled = outcome.ok ? this.#tracesOf(outcome.result, outcome.drafts.changes(), scope.steps) : new Traces(null);
+      const filled = rerun.ok ? this.#tracesOf(rerun.result, rerun.drafts.changes(), scope.steps) : new Traces(null);
       if ((hasNaN && filled.nans < traces.nans) || traces.isCompletedBy(filled))
         throw new InvalidValue(`it computed with undefined, because ${describeMissing(this.#missing)}`);
     } finally {
-      outcome.drafts.close(AFTER_ITS_CALL);
+      rerun.drafts.close(AFTER_ITS_CALL);
     }
   }
 
