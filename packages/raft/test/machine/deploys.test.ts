@@ -319,7 +319,9 @@ describe("a key that only initial has", () => {
           put: (state, key: string, text: string) => void Object.assign(state, { [key]: text }),
           remove: (state, key: string) => delete state[key],
           newest: (state) => Object.values(state).at(-1),
-          randomId: () => ids.shift(),
+          // These read the missing key, and store text that looks as if they had computed with it.
+          copyBug: (state) => void Object.assign(state, { copy: state["welcome"] ?? state["bug"] }),
+          newId: (state) => void Object.assign(state, { id: ids.shift(), isNew: state["welcome"] !== undefined }),
           greet(state) {
             if ("welcome" in state) throw new Error("already greeted");
             return state["bug"];
@@ -331,8 +333,12 @@ describe("a key that only initial has", () => {
     for (const text of ["undefined", "x is undefined"]) {
       await client.put("bug", text);
       expect([await client.newest(), await client.greet()]).toEqual([text, text]);
+      await client.copyBug();
+      expect(await client.read((state) => state["copy"])).toBe(text);
+      await client.remove("copy");
     }
-    expect(await client.randomId()).toBe("x7NaNq");
+    await client.newId();
+    expect(await client.read((state) => state["id"])).toBe("x7NaNq");
   });
 
   test("does not affect a command that expects its absence, or means to store NaN", async () => {

@@ -131,20 +131,12 @@ test.each(CODECS)("random classic commands match plain JavaScript, with %s", asy
   await fc.assert(property, { seed: 23, numRuns: 30 });
 });
 
-/** The commands delete keys and report the text "undefined", which would look like a missing migration if `initial` had those keys. */
-function start(options: { codec?: MachineCodec }) {
-  const empty: typeof initial = {};
-  const definition = defineMachine({ version: 1, initial: empty, commands: { run }, ...options });
-  const running = new LocalLeader(definition);
-  running.apply(new LocalLeader(defineMachine({ version: 1, initial, commands: { run }, ...options })).settle().log);
-  return { definition, running };
-}
-
 test.each(CODECS)("random batches of a versioned machine match plain JavaScript, with %s", (_, options) => {
+  const definition = defineMachine({ version: 1, initial, commands: { run }, ...options });
   const batch = fc.array(fc.tuple(fc.nat(), fc.boolean()), { minLength: 1, maxLength: 8 });
   const property = fc.property(fc.array(batch, { minLength: 3, maxLength: 6 }), (batches) => {
     let model = unshared(initial) as Container;
-    const { definition, running } = start(options);
+    const running = new LocalLeader(definition).settle();
     for (const steps of batches) {
       const before = text(model);
       const snapshot = running.machine.snapshot();
@@ -168,11 +160,12 @@ test.each(CODECS)("random batches of a versioned machine match plain JavaScript,
 test.each(CODECS)(
   "random pipelines match plain JavaScript, with %s",
   (_, options) => {
+    const definition = defineMachine({ version: 1, initial, commands: { run }, ...options });
     for (let seed = 0; seed < Number(process.env["DIFFERENTIAL_SEEDS"] ?? 30); seed += 1) {
       const random = new SeededRandom(seed);
       const steps = Array.from({ length: 20 }, () => [random.below(2 ** 31), random.chance(150)] as const);
-      const { definition, running } = start(options);
       const prepared = steps.map((step) => definition.prepare("run", ...step));
+      const running = new LocalLeader(definition).settle();
       const encoded = prepared.map(({ command }) => command);
       const results = running.pipelined(encoded, random);
       let model = unshared(initial) as Container;

@@ -25,6 +25,8 @@ export interface DraftOptions {
   readonly stopwatch?: Stopwatch | undefined;
   /** After this many accesses, a query gets frozen records instead of proxies. */
   readonly proxiedReads?: number;
+  /** The keys that `mayHaveMissedKey` is about. */
+  readonly watchedKeys?: ReadonlySet<PropertyKey>;
 }
 
 /** Completes the message of an error. */
@@ -49,6 +51,8 @@ export class DraftScope implements ViewScope {
   readonly #stopwatch: Stopwatch | undefined;
   /** The containers of the state that the function gets as real copies, with everything in them. */
   readonly #copied: ReadonlySet<object> | null;
+  readonly #watchedKeys: ReadonlySet<PropertyKey> | undefined;
+  #hasMissedKey = false;
   #inheritedReads: Map<Draft, Set<string>> | null = null;
   /** For each copy that a query has received, a function that returns its path if it has changed. */
   #writeChecks: (() => string | null)[] | null = null;
@@ -72,6 +76,7 @@ export class DraftScope implements ViewScope {
     this.placed = options.purpose === "command" ? [] : null;
     this.#stopwatch = options.stopwatch;
     this.#proxiedReads = options.proxiedReads ?? Number.POSITIVE_INFINITY;
+    this.#watchedKeys = options.watchedKeys;
     this.#copied = copied;
     this.#copies = copied === null ? null : new Map();
     this.root = root;
@@ -142,6 +147,15 @@ export class DraftScope implements ViewScope {
     if (this.purpose === "query") return;
     this.#inheritedReads ??= new Map();
     this.#inheritedReads.set(draft, (this.#inheritedReads.get(draft) ?? new Set<string>()).add(key));
+  }
+
+  readAbsent(key: PropertyKey): void {
+    this.#hasMissedKey ||= this.#watchedKeys?.has(key) === true;
+  }
+
+  /** Whether the function has read a watched key of an object that lacks it, or has received real copies, which cannot tell. */
+  get mayHaveMissedKey(): boolean {
+    return this.#hasMissedKey || this.#copies !== null;
   }
 
   exposeBuiltIns(): void {

@@ -15,6 +15,8 @@ export interface ViewScope extends Scope {
   exposeBuiltIns(): void;
   /** Called when a command reads a key that an object only inherits. */
   readInherited(draft: Draft, key: string): void;
+  /** Called when the function reads a key that an object does not have. */
+  readAbsent(key: PropertyKey): void;
   /** Throws the error, and fails the call even if the function catches it. */
   fail(error: Error): never;
   /** Aborts the call, so that it is repeated with a real copy of the draft. */
@@ -122,7 +124,9 @@ class ObjectHandler extends Handler {
     }
     const { draft } = this;
     if (key === DRAFT) return draft;
-    return draft.has(key) ? draft.get(key) : this.inherited(Reflect.getPrototypeOf(base), key);
+    if (draft.has(key)) return draft.get(key);
+    scope.readAbsent(key);
+    return this.inherited(Reflect.getPrototypeOf(base), key);
   }
 
   has(base: object, key: PropertyKey): boolean {

@@ -81,6 +81,7 @@ export class CommandBatch {
   readonly #mayMove: boolean;
   /** The keys of `initial` that the state lacks. */
   readonly #missing: readonly (readonly string[])[];
+  readonly #missingNames: ReadonlySet<PropertyKey>;
 
   constructor(applied: Applied, pipeline: Pipeline, context: LeaderContext, arena: PayloadArena, listener: BatchListener) {
     this.#applied = applied;
@@ -89,6 +90,7 @@ export class CommandBatch {
     this.#listener = listener;
     this.#pipeline = pipeline;
     this.#missing = applied.definition.initialKeys.missingFrom(applied.tree.draftBase);
+    this.#missingNames = new Set(this.#missing.flatMap((path) => path.slice(-1)));
     this.#mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
   }
 
@@ -199,6 +201,7 @@ export class CommandBatch {
       purpose: "command",
       overlays,
       mayMove: this.#mayMove,
+      watchedKeys: this.#missingNames,
       stopwatch,
       meter: this.#newMeter(),
     } as const;
@@ -250,14 +253,17 @@ export class CommandBatch {
     checkPlaced(drafts);
     addUncopied(this.#newMeter(), changes);
     const encoded = encodeResult(this.#applied.definition.codec, result, drafts.meter);
-    if (this.#missing.length > 0) this.#checkMissingKeys(work, this.#tracesOf(result, changes, steps));
+    if (this.#missing.length > 0 && drafts.mayHaveMissedKey) this.#checkMissingKeys(work, this.#tracesOf(result, changes, steps));
     return this.#entry(work.name, encoded, changes, steps);
   }
 
   #tracesOf(result: unknown, changes: readonly DraftChange[], steps: readonly Step[]): Traces {
     const { codec } = this.#applied.definition;
     const added = steps.flatMap((step) => (step.kind === "add" ? (splitCommand(step.message) ?? []) : []));
-    return new Traces([result, changes.map(({ members }) => members), added.map(({ args }) => decode(codec, args))]);
+    const stored = new Traces([changes.map(({ members }) => members), added.map(({ args }) => decode(codec, args))]);
+    // Text in a result may just report that a key has been deleted.
+    stored.nans += new Traces(result).nans;
+    return stored;
   }
 
   /** NaN can be intended. It is not if no argument is NaN, and it disappears when the command runs with the missing keys. */

@@ -138,8 +138,8 @@ export const DEPLOYS: readonly Mutant[] = [
     {
       id: "VD19",
       title: "a key that only initial has commits NaN",
-      find: "if (this.#missing.length > 0)",
-      replace: "if (this.#missing.length < 0)",
+      find: "if (this.#missing.length > 0 &&",
+      replace: "if (this.#missing.length < 0 &&",
     },
   ]),
 ];
