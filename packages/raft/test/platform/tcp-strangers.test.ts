@@ -52,11 +52,11 @@ describe("other protocol versions", () => {
     caller.socket.write(encodeOpening("main", helloOf("b"), { min: 97, max: 99 }));
     expect(await caller.answer()).toEqual({
       kind: "refused",
-      reason: `the caller speaks peer protocol version 97 to 99, but this node speaks 14: upgrade this node first`,
+      reason: `the caller speaks peer protocol version 97 to 99, but this node speaks 14 to 15: upgrade this node first`,
     });
     await caller.ended;
     expect(a.warnings).toEqual([
-      `a connection from 127.0.0.1 was refused: the caller speaks peer protocol version 97 to 99, but this node speaks 14: upgrade this node first`,
+      `a connection from 127.0.0.1 was refused: the caller speaks peer protocol version 97 to 99, but this node speaks 14 to 15: upgrade this node first`,
     ]);
     expect(a.received_).toEqual([]);
   });
@@ -67,7 +67,7 @@ describe("other protocol versions", () => {
     const a = await endpoint("a");
     const caller = client(a);
     caller.socket.write(Buffer.from(OPENINGS["0.12.0"], "base64"));
-    const reason = `the caller speaks peer protocol version 5 to 13, but this node speaks 14: ${STEP}`;
+    const reason = `the caller speaks peer protocol version 5 to 13, but this node speaks 14 to 15: ${STEP}`;
     expect(await caller.answer()).toEqual({ kind: "refused", reason });
     await caller.ended;
     expect(a.warnings).toEqual([`a connection from 127.0.0.1 was refused: ${reason}`]);
@@ -80,7 +80,7 @@ describe("other protocol versions", () => {
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: server.address }]);
     await a.until("a refusal", () => a.closings.length > 0);
-    expect(a.warnings[0]).toContain(`it speaks peer protocol version 5 to 13, but this node speaks 14: ${STEP}`);
+    expect(a.warnings[0]).toContain(`it speaks peer protocol version 5 to 13, but this node speaks 14 to 15: ${STEP}`);
   });
 
   test("a caller of release 0.13.0 opens in the layout of version 5, and is accepted once it has repeated its opening", async () => {
@@ -89,7 +89,8 @@ describe("other protocol versions", () => {
     caller.socket.write(Buffer.from(OPENINGS["0.13.0"], "base64"));
     await caller.until(() => caller.bytes.length >= 16);
     expect(new HandshakeReader().push(caller.take())).toMatchObject({ kind: 5, versions: { min: 14, max: 14 } });
-    expect(await caller.greet(helloOf("b"))).toMatchObject({ kind: "accepted", hello: { name: "a", version: 14 } });
+    caller.socket.write(encodeOpening("main", helloOf("b"), { min: 14, max: 14 }));
+    expect(await caller.answer()).toMatchObject({ kind: "accepted", hello: { name: "a", version: 14 } });
     expect(a.warnings).toEqual([]);
   });
 
