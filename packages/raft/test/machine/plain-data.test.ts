@@ -287,6 +287,22 @@ describe("a migration's result", () => {
     expect(await client.read((state) => state)).toEqual({ note: 3 });
   });
 
+  test("that is a member is not blamed for a key that a later migration adds", async () => {
+    type Tagged = { tags?: string[]; data: { tags: string[]; count: number }; count?: number };
+    const old: Tagged = { tags: ["a"], data: { tags: [], count: 1 } };
+    const deploy = (second: (state: Tagged) => unknown) =>
+      createTestMachine(defineMachine({ version: 1, initial: old, commands: { idle() {} } })).deploy(
+        defineMachine({
+          version: 3,
+          initial: { ...old, count: 0 },
+          commands: { idle() {} },
+          migrations: { 2: second, 3: (state) => (state.count ??= 0) },
+        }),
+      );
+    expect(await deploy((state) => (state.tags ??= [])).client.read((state) => state)).toEqual({ ...old, count: 0 });
+    expect(() => deploy((state) => state.data)).toThrow("it changed nothing, and returned");
+  });
+
   test.each<[string, (state: State) => unknown]>([
     ["the results of its changes", (state) => Object.fromEntries(state.list.map((row) => [row.id, ++row.id]))],
     ["the results of no changes", (state) => Object.fromEntries(Object.entries(state.nested))],

@@ -46,6 +46,7 @@ export function* runMigration(
   const migrated = isNewState(result, root) ? localized(result as object) : root;
   const found = yield* differences(codec, tree.root, root);
   const expected = decode(codec, initial) as object;
+  const isLast = ![...versioning.migrations.keys()].some((each) => each > migrator.version && each <= versioning.initialVersion);
   // Arrow functions return values by accident, as in `(state) => state.list.map(update)`, and that must not replace the state.
   const refuse = (what: string): never => {
     throw new InvalidValue(`it ${what}: ${RETURN_REMEDY}`);
@@ -57,11 +58,15 @@ export function* runMigration(
     if (entriesOf(migrated).length === 0 && entriesOf(root).length > 0) refuse("returned an empty container");
   } else if (isObject(result) && result !== root && found?.length === 0) {
     // `(state) => (state.list ??= [])` is harmless, but `(state) => state.data` was meant to replace the state.
-    if (!haveOneType(root, expected) || keysMissingFrom(root, expected).length > 0)
+    const missing = keysMissingFrom(root, expected);
+    // A later migration may add what is missing, so an earlier one is refused only if its result would have supplied that.
+    const isCloser = haveOneType(root, expected)
+      ? missing.some((key) => Object.hasOwn(result, key))
+      : haveOneType(result, expected);
+    if (isLast ? !haveOneType(root, expected) || missing.length > 0 : isCloser)
       refuse("changed nothing, and returned a part of the state or an instance of a class");
   }
   // A later migration may bring back a key that this one has deleted on purpose.
-  const isLast = ![...versioning.migrations.keys()].some((each) => each > migrator.version && each <= versioning.initialVersion);
   const lost = keysMissingFrom(migrated, expected).find((key) => kindOf(tree.root) === "object" && Object.hasOwn(tree.root, key));
   if (lost !== undefined && (isLast || migrated !== root))
     throw new InvalidValue(
