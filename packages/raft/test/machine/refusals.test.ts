@@ -1,6 +1,7 @@
 /** What a machine refuses, because the outcome would differ from plain data, or would not fit a size limit. */
+import { isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { defineMachine, plainCopy, Rejection } from "../../src/index.js";
 import { createTestMachine } from "../../src/testing.js";
 
@@ -129,11 +130,54 @@ describe("a query fails", () => {
     await expect(definition.at(createTestMachine(definition)).ask()).rejects.toThrow(/is read-only, .* toSorted instead of sort/);
   });
 
+  test.each<[string, unknown, (value: never) => unknown]>([
+    ["a Date", new Date(0), (date: Date) => date.setTime(1)],
+    ["a record's Date", { at: new Date(0) }, ({ at }: { at: Date }) => at.setTime(1)],
+    ["bytes", [Buffer.of(1, 2)], ([bytes]: [Buffer]) => bytes.fill(1)],
+    ["a Set", { tags: new Set([1]) }, ({ tags }: { tags: Set<number> }) => tags.add(2)],
+    ["a Map's order", new Map([1, 2].map((id) => [id, id])), (map: Map<number, number>) => map.delete(1) && map.set(1, 1)],
+    ["a Map of dates", new Map([[1, new Date(0)]]), (map: Map<number, Date>) => map.set(1, new Date(1))],
+  ])("if it changes %s late in a scan, but not if it only reads", async (_, spare, change) => {
+    const { client } = createTestMachine(define(long, { initial: { ...initial(), spare } }));
+    expect(await client.read((state) => [long(state), state.spare])).toEqual([undefined, spare]);
+    await expect(client.read((state) => [long(state), change(state.spare as never)])).rejects.toThrow("is read-only");
+  });
+
   test("after one call, if it changes a record with a date late in a scan", async () => {
     const query = vi.fn<(state: State) => unknown>((state) => [long(state), Object.assign(state.spare as object, { n: 1 })]);
     const { client } = createTestMachine(define(query, { initial: { ...initial(), spare: { at: new Date(0), n: 0 } } }));
     await expect(client.read(query)).rejects.toThrow("is read-only");
     expect(query).toHaveBeenCalledOnce();
+  });
+});
+
+describe("a function that turns errors into rejections gets the result of plain data", () => {
+  const rejectingErrors =
+    (body: (tags: Set<string>) => unknown): Body =>
+    (state) => {
+      try {
+        return body(state.spare as Set<string>);
+      } catch {
+        throw new Rejection("invalid");
+      }
+    };
+  const start = (body: (tags: Set<string>) => unknown) => {
+    const definition = define(rejectingErrors(body), { initial: { ...initial(), spare: new Set(["a"]) } });
+    return definition.at(createTestMachine(definition));
+  };
+
+  test("if it compares a Set", async () => {
+    const calls = start((tags) => [isDeepStrictEqual(tags, new Set(["a"]))]);
+    expect([await calls.run(), await calls.ask()]).toEqual([[true], [true]]);
+  });
+
+  test("if it calls a method that only a real Set supports, such as union", async () => {
+    // Not every supported runtime has such a method.
+    const { has } = Object.getOwnPropertyDescriptors(Set.prototype);
+    Reflect.defineProperty(Set.prototype, "includes", has);
+    onTestFinished(() => void Reflect.deleteProperty(Set.prototype, "includes"));
+    const calls = start((tags) => (tags as unknown as string[]).includes("a"));
+    expect([await calls.run(), await calls.ask()]).toEqual([true, true]);
   });
 });
 

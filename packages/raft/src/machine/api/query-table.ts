@@ -59,6 +59,8 @@ export class QueryTable implements NamedCalls {
     let isRejected = false;
     const outcome = machine.read(
       (state) => {
+        // Only the last call counts.
+        isRejected = false;
         try {
           return query(state, ...args);
         } catch (error) {

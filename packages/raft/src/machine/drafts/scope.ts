@@ -10,7 +10,7 @@ import { put } from "../values/state-tree.js";
 import { entriesOf, keysOf, kindOf, type Meter, pathTo } from "../values/values.js";
 import { saveBuiltIns } from "./built-ins.js";
 import type { Draft, DraftChange, Purpose } from "./draft.js";
-import { frozenOrCopy } from "./frozen.js";
+import { areUnchanged, type Copies, frozenOrCopy } from "./frozen.js";
 import { checkInheritedKeys } from "./inherited-keys.js";
 import type { Overlays } from "./overlay.js";
 import { createDraft, draftOfView, proxyOf, type ViewScope } from "./views.js";
@@ -56,6 +56,7 @@ export class DraftScope implements ViewScope {
   #inheritedReads: Map<Draft, Set<string>> | null = null;
   /** For each copy that a query has received, a function that returns its path if it has changed. */
   #writeChecks: (() => string | null)[] | null = null;
+  #copiesInRecords: Copies | null = null;
   #restoreBuiltIns: (() => boolean) | null = null;
   /** Spares a scan the slower test for a proxy. */
   #latestReal: object | null = null;
@@ -122,7 +123,10 @@ export class DraftScope implements ViewScope {
 
   #withoutDraft(base: object, parent: Draft | null, key: unknown): object | undefined {
     if (parent?.kind === "map" && this.sharesFrozen && mapsOfImmutables.has(parent.base)) return base;
-    if (this.sharesFrozen) return frozenOrCopy(this.codec, base);
+    if (this.sharesFrozen) {
+      this.#copiesInRecords ??= [];
+      return frozenOrCopy(this.codec, base, this.#copiesInRecords);
+    }
     if (parent === null || kindOf(base) !== null) return undefined;
     const copy = copyDateOrBytes(base);
     if (copy === base) return copyLeaf(this.codec, base) as object;
@@ -141,6 +145,8 @@ export class DraftScope implements ViewScope {
       const path = check();
       if (path !== null) this.failure ??= new TypeError(`${path} is read-only, because ${READ_ONLY}`);
     }
+    if (this.#copiesInRecords !== null && !areUnchanged(this.#copiesInRecords))
+      this.failure ??= new TypeError(`each Date, byte array, Map and Set of the state is read-only, because ${READ_ONLY}`);
   }
 
   readInherited(draft: Draft, key: string): void {

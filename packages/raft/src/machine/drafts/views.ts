@@ -234,7 +234,6 @@ class CollectionHandler extends Handler {
   /** The last method that was read, because a loop tends to read one again and again. */
   #last: readonly [key: PropertyKey, method: unknown] | undefined;
 
-  /** A built-in method that is not listed throws when it is called on the proxy, so it cannot bypass the draft. */
   get(base: object, key: PropertyKey): unknown {
     const { draft } = this;
     if (key === DRAFT) return draft;
@@ -245,11 +244,13 @@ class CollectionHandler extends Handler {
       this.#last = [key, readOnly((...args: never[]) => method(draft, ...args))];
       return this.#last[1];
     }
-    // Code that asks for the tag is about to look into the container in a way that a proxy cannot follow.
-    if (key === Symbol.toStringTag) this.scope.needsCopy(draft);
+    const prototype = Reflect.getPrototypeOf(base) as object;
+    // Code that asks for the type tag, or for another method such as `union`, is about to look into the container in a way that a proxy
+    // cannot follow.
+    if (key !== "constructor" && Object.hasOwn(prototype, key)) this.scope.needsCopy(draft);
     // So is the runtime. From Node.js 24 on, `util.isDeepStrictEqual` reads nothing else from its second operand.
     if (key === "constructor" && siteOfCaller(Reflect.get(this, "get")).startsWith("node:")) this.scope.needsCopy(draft);
-    return key === INSPECT ? contents : this.inherited(Reflect.getPrototypeOf(base), key);
+    return key === INSPECT ? contents : this.inherited(prototype, key);
   }
 
   ownKeys(): string[] {

@@ -30,8 +30,8 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD01",
       title: "a proxy of a Set is compared as if it were empty",
-      find: "if (key === Symbol.toStringTag) this.scope.needsCopy(draft);",
-      replace: "",
+      find: "Object.hasOwn(prototype, key)",
+      replace: "key !== Symbol.toStringTag && Object.hasOwn(prototype, key)",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/drafts/scope.ts", "machine/differential", [
@@ -259,6 +259,12 @@ export const MACHINE: readonly Mutant[] = [
       find: "object : Object.freeze(copy)",
       replace: "object : copy",
     },
+    {
+      id: "OM18",
+      title: "a long query's write to a Date, to bytes, or to a small Map or Set vanishes",
+      find: "copies.push(copy, original);",
+      replace: "copies.push(original, original);",
+    },
   ]),
   ...bugsIn("packages/raft/src/machine/drafts/views.ts", "machine/refusals", [
     {
@@ -266,6 +272,20 @@ export const MACHINE: readonly Mutant[] = [
       title: "an assignment to an object that inherits from the state changes the state",
       find: "receiver !== this.view &&",
       replace: "receiver === this.view &&",
+    },
+    {
+      id: "OM19",
+      title: "a function catches the error of a method that the proxy of a Set lacks",
+      find: "Object.hasOwn(prototype, key)",
+      replace: "key === Symbol.toStringTag",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/api/query-table.ts", "machine/refusals", [
+    {
+      id: "OM20",
+      title: "the rejection of a discarded call turns a query's result into a rejection",
+      find: "isRejected = false;\ntry {",
+      replace: "try {",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/values/values.ts", "machine/refusals", [
