@@ -63,11 +63,12 @@ function isIdle(state: RaftState, leadership: Leadership): boolean {
 
 /**
  * True if every member that is not absent has responded since the previous round. A time limit would not do: if the heartbeats
- * of many groups overload a process, every response is late, and the groups would keep each other awake.
+ * of many groups overload a process, every response is late, and the groups would keep each other awake. `extraRounds` earlier
+ * rounds count too, because on slow links the members can take turns, so that no single round finds all their responses.
  */
-function hasRecentContact({ progress, quiescent }: Leadership): boolean {
+function hasRecentContact({ progress, quiescent }: Leadership, extraRounds = 0): boolean {
   // A response from before a quiescent period is too old to count.
-  for (const each of progress.values()) if (!isAbsent(each) && (quiescent || each.unansweredRounds > 0)) return false;
+  for (const each of progress.values()) if (!isAbsent(each) && (quiescent || each.unansweredRounds > extraRounds)) return false;
   return true;
 }
 
@@ -80,7 +81,9 @@ export function considerQuiescence(state: RaftState, leadership: Leadership, isC
   // Rule 6. A round that was withheld from a member (live-hosts.ts) does not postpone the idle round either.
   if (isComplete) leadership.roundAt = state.now;
   const needed = leadership.servesLeaseReads ? LEASE_IDLE_ROUNDS : IDLE_ROUNDS;
-  const mayQuiesce = leadership.idleRounds >= needed && hasRecentContact(leadership);
+  // The round that ends a quiescent period needs responses of its own, so the next one must not look further back.
+  if (leadership.quiescent) leadership.idleRounds = Math.min(leadership.idleRounds, needed - 1);
+  const mayQuiesce = leadership.idleRounds >= needed && hasRecentContact(leadership, leadership.idleRounds - needed);
   for (const progress of leadership.progress.values()) progress.unansweredRounds += 1;
   if (!isWorking(leadership)) announce(state, "awake");
   if (mayQuiesce) quiesce(state, leadership);

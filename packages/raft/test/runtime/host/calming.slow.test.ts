@@ -79,8 +79,8 @@ test("a host that ends a silence is a successor again", () => {
   expect(fleet.cores("a")[0]?.successors(0)).toHaveLength(2);
 });
 
-test("groups quiesce on links whose round trip exceeds the heartbeat interval", () => {
-  const fleet = new Fleet("abc", 1);
+test.each([1, 2, 3, 4, 5, 6])("groups quiesce on links whose round trip exceeds the heartbeat interval (seed %i)", (seed) => {
+  const fleet = new Fleet("abc", 1, { seed });
   fleet.network.setWeather({ ...FAIR_WEATHER, links: { bytesPerSecond: [1e8], latency: 200_000, receiptMicros: 400_000 } });
   fleet.write("a", "g0", 1);
   fleet.run(3000);

@@ -190,16 +190,13 @@ export class MembershipWork {
     for (const pending of this.#pending) if (pending.requestId === requestId) this.#placed(pending, { refusal: "notLeader" });
   }
 
-  /** A follower that was paused loses its leader until they reconnect. As with commands, a response is awaited a little longer. */
+  /** As with commands, a response is awaited a little longer, because a leader that has handed over is usually still running. */
   leaderLost(): void {
-    const { raft, electionMicros } = this.#parts;
-    if (raft.leaderId !== null || this.#pending.size === 0) this.#failForwarded();
-    else this.#leaderTimer.startIfIdle(electionMicros / 2, () => this.#failForwarded());
+    if (this.#pending.size > 0) this.#leaderTimer.startIfIdle(this.#parts.electionMicros / 2, () => this.#failForwarded());
   }
 
   /** A change that was forwarded to a lost leader may or may not be in its log. */
   #failForwarded(): void {
-    this.#leaderTimer.cancel();
     const { leadership } = this.#parts.driver;
     for (const pending of this.#pending)
       if (pending.requestId !== null && pending.askedOf !== leadership)
