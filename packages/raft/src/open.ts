@@ -9,14 +9,8 @@ import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { HOOKS, wrappedPorts } from "./platform/wrap-ports.js";
 import { MEMBER_ALIASES, type MemberOptions, resolveAliases } from "./runtime/api/member-options.js";
 import { FUNCTION, readOptions, STRING } from "./runtime/api/option-rules.js";
-import { OPTION_NAMES } from "./runtime/api/options.js";
-import {
-  createGroupHost,
-  createHostApi,
-  HOST_OPTION_NAMES,
-  type RaftHost,
-  type RaftHostOptions,
-} from "./runtime/facade/raft-host.js";
+import { HOST_OPTION_NAMES, OPTION_NAMES } from "./runtime/api/options.js";
+import type { RaftHost, RaftHostOptions } from "./runtime/facade/raft-host.js";
 import { createNodeApi, type Ports, type RaftNode, type RaftNodeOptions, type StateMachine } from "./runtime/index.js";
 import { createNodeHost } from "./runtime/process/node-host.js";
 
@@ -102,6 +96,8 @@ export async function openRaftHost<Machine extends StateMachine>(
     MEMBER_ALIASES,
   );
   extras = readOptions("openRaftHost", HOOKS, extras);
+  // A program with a single group does not pay for loading this code.
+  const { createGroupHost, createHostApi } = await import("./runtime/facade/raft-host.js");
   return await opening<RaftHost<Machine>>((opened, refused) => {
     const socket = new ControlSocket();
     const host = createGroupHost(

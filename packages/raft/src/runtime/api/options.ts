@@ -124,6 +124,8 @@ export const ZONE: OptionRule = {
 
 export const OPTION_NAMES: readonly string[] = [...Object.keys(NON_NUMERIC_OPTIONS), ...Object.keys(NUMERIC_OPTIONS)];
 
+export const HOST_OPTION_NAMES = [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders", "placement"];
+
 export const NEEDED =
   '{ id: "a", cluster: [{ name: "a", address: "127.0.0.1:7400" }], directory: "data/a", stateMachine: () => new Counter() }';
 

@@ -8,7 +8,7 @@ import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeReadines
 import { optionsOf } from "../api/node-call-options.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
 import { BOOLEAN, readOption, STRING } from "../api/option-rules.js";
-import { checkName, checkNodeOptions, NEEDED, OPTION_NAMES } from "../api/options.js";
+import { checkName, checkNodeOptions, HOST_OPTION_NAMES, NEEDED } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import { unexplained } from "../group/outcomes.js";
@@ -255,8 +255,6 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   close(options?: CloseOptions): Promise<void>;
 }
-
-export const HOST_OPTION_NAMES = [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders", "placement"];
 
 /** Creates a host without opening it. Throws a RaftError if an option is invalid. */
 export function createGroupHost<Machine extends StateMachine>(
