@@ -106,7 +106,7 @@ test("of two concurrent removals that a group survives only separately, one is r
     world.at(via).host.changeHosts({ kind: "members", remove: [name] }, CHANGE, (error) => outcomes.push(error?.outcome));
   world.until("both calls have ended", () => outcomes.length === 2);
   world.run(5000);
-  expect([outcomes.toSorted(), world.values("b", "g")]).toEqual([["not-executed", undefined], [1]]);
+  expect([new Set(outcomes), world.values("b", "g")]).toEqual([new Set(["not-executed", undefined]), [1]]);
 });
 
 test.each([{ remove: ["c"], add: { name: "d", address: "d:1" } }, { remove: "c", add: [] }, { add: [undefined] }])(
