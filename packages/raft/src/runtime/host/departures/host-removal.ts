@@ -112,7 +112,6 @@ export class HostRemoval {
       if (error?.outcome !== "not-executed") for (const warning of warnings) root.warning(warning);
       this.#finish(current, error, result === null || warnings.length === 0 ? result : { ...result, warnings });
     });
-    if (current.mark !== null && (current.options.force ?? false) !== false) this.#marks.withdraw(current.mark);
   }
 
   /** After a refusal, the hosts take replicas again by the time that the caller hears of it. */
@@ -165,7 +164,7 @@ export class HostRemoval {
     current.mark = null;
     if (!(yield* formats.open())) return listOf(root).knownThrough;
     try {
-      current.mark = yield* this.#marks.set(leaving, this.#remainingMs(current));
+      current.mark = yield* this.#marks.set(leaving, (current.options.force ?? false) !== false, this.#remainingMs(current));
       return current.mark;
     } catch (error) {
       // Whatever became of the mark, no host was removed.

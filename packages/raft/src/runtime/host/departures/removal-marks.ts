@@ -28,8 +28,8 @@ export class RemovalMarks {
   }
 
   /** Returns the mark's index, which the caller must pass to `release` or `withdraw`. */
-  *set(hosts: readonly MemberId[], timeoutMs: number): Task<Index> {
-    const command = encodeMark({ owner: this.#root.running.raft.id, hosts });
+  *set(hosts: readonly MemberId[], isForced: boolean, timeoutMs: number): Task<Index> {
+    const command = encodeMark({ owner: this.#root.running.raft.id, hosts, isForced });
     this.#proposals += 1;
     try {
       const { index } = yield* call<ProposeResult>((done) => submitProposal(this.#root, command, timeoutMs, done));

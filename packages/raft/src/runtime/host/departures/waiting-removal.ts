@@ -1,10 +1,11 @@
 /**
  * Repeats the verdict before a replacement of hosts completes, on the leader of group 0. The change can wait for its new hosts long
- * after its call has ended, and a replica can fail meanwhile. A forced change has no mark, and is not held back.
+ * after its call has ended, and a replica can fail meanwhile. A forced change is not held back.
  */
 import type { Index, Micros } from "../../../core/types.js";
 import { runTask } from "../../task.js";
 import { electionTimeouts, listOf, placementOf } from "../host-view.js";
+import type { RemovalMark } from "../list/group-list.js";
 import { type ReleaseParts, Releases } from "./releases.js";
 import { awaitsChange } from "./removal-marks.js";
 import { objectionTo } from "./removal-texts.js";
@@ -33,14 +34,21 @@ export class WaitingRemoval {
   get objection(): string | null {
     const check = this.#check;
     const { root } = this.#parts;
-    return check !== null && root.running.raft.role === "leader" && listOf(root).marks.has(check.mark) ? check.objection : null;
+    return check !== null && root.running.raft.role === "leader" && this.#mark?.[0] === check.mark ? check.objection : null;
+  }
+
+  /** The mark of the staged change. An earlier one belongs to another call, whose host may be down and unable to withdraw it. */
+  get #mark(): readonly [Index, RemovalMark] | undefined {
+    const { root } = this.#parts;
+    return [...listOf(root).marks].findLast(([, each]) => awaitsChange(root, each));
   }
 
   /** The core asks in every turn once the new hosts have caught up. */
   mayComplete(): boolean {
     const { root } = this.#parts;
-    const [mark, { hosts = [] } = {}] = [...listOf(root).marks].find(([, each]) => awaitsChange(root, each)) ?? [];
-    if (mark === undefined) return true;
+    const latest = this.#mark;
+    if (latest === undefined || latest[1].isForced) return true;
+    const [mark, { hosts }] = latest;
     if (this.#check?.mark !== mark) {
       const releases = new Releases(this.#parts, { kind: "removal", leaving: hosts }, mark);
       this.#check = { mark, releases, nextAt: 0, holdsUntil: 0, objection: null };
@@ -58,7 +66,7 @@ export class WaitingRemoval {
         const isReleased = round.needed.length + round.unconfirmed.length === 0;
         check.objection = isReleased
           ? null
-          : `the change of hosts is waiting: ${objectionTo(hosts, round, placementOf(root) !== null)}`;
+          : `the change of hosts is waiting: ${objectionTo(hosts, round, placementOf(root) !== null)}. To give the change up, call host.membership.cancel`;
         if (isReleased) check.holdsUntil = now + electionTimeouts(root, 1);
         root.running.driver.schedule();
       },

@@ -74,11 +74,14 @@ export interface RemovalMark {
   /** The host whose call has set it. */
   readonly owner: MemberId;
   readonly hosts: readonly MemberId[];
+  /** Whether that call has `force`. */
+  readonly isForced: boolean;
 }
 
 const removalMark = struct<RemovalMark>({
   owner: text(MAX_MEMBER_ID_BYTES),
   hosts: listOf(text(MAX_MEMBER_ID_BYTES), MAX_MEMBERS, "hosts"),
+  isForced: flag,
 });
 
 export function encodeMark(mark: RemovalMark): Uint8Array {

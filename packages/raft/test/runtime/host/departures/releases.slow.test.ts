@@ -164,7 +164,9 @@ test("a mark survives a snapshot of the list", () => {
   world.restart("e");
   const list = listOf(world.at("e").host.root);
   expect(world.at("e").host.root.running?.raft.snapshot.lastIncludedIndex).toBeGreaterThan(0);
-  expect(list === "notStarted" ? [] : [...list.marks.values()]).toEqual([{ owner: world.idOf("a"), hosts: [world.idOf("d")] }]);
+  expect(list === "notStarted" ? [] : [...list.marks.values()]).toEqual([
+    { owner: world.idOf("a"), hosts: [world.idOf("d")], isForced: false },
+  ]);
 });
 
 test("a leader that is cut off from its group releases nobody", () => {
@@ -253,4 +255,23 @@ test.each([false, true])("a replacement that has waited for its new host is chec
   world.until("d is gone", () => hosts() === "abce");
   world.run(5000);
   expect([world.valuesOf("g"), isMarked(world, "d", "a")]).toEqual([[1], false]);
+});
+
+test("the mark of a host that is lost does not hold back a forced replacement", () => {
+  const world = manual("abcdf", "e");
+  world.create("b", "g", ["b", "c", "d"]);
+  world.kill("e");
+  const wanted = { kind: "members", remove: ["d"], add: [{ name: "e", address: world.at("e").address }] } as const;
+  const change = (via: string, which: WantedChange, force = false) =>
+    world.result((done) => world.at(via).host.changeHosts(which, { ...CHANGE, force, untilCommitted: true }, done));
+  change("c", wanted);
+  world.kill("c");
+  world.restart("e", { join: true });
+  world.run(20_000);
+  expect(world.hosts.flatMap(({ host }) => host.root.status().warnings).join()).toContain("the change of hosts is waiting");
+  change("a", { kind: "cancel" });
+  world.run(1000);
+  expect(world.hosts.flatMap(({ host }) => host.root.status().warnings).join()).not.toContain("is waiting");
+  change("a", { kind: "members", remove: ["d"], promote: ["e"] }, true);
+  world.until("d is gone", () => namesOf(hostsOf(world.at("a").host.root)) === "abcef");
 });
