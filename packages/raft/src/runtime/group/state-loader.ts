@@ -144,9 +144,16 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     const durable = this.#durable;
     if (durable?.destroy === undefined) return;
     this.#durable = null;
-    yield* perform((done) => {
+    yield* perform((resume) => {
+      // A task must be resumed only once, whatever the program does.
+      let isOver = false;
+      const done = (error: Error | null): void => {
+        if (isOver) return;
+        isOver = true;
+        resume(error == null ? null : asError(error));
+      };
       try {
-        durable.destroy?.((error) => done(error == null ? null : asError(error)));
+        durable.destroy?.(done);
       } catch (thrown) {
         done(asError(thrown));
       }

@@ -1,6 +1,8 @@
 /** A former member keeps a tombstone, and deletes the rest. The reference model checks every step of every group. */
 import { afterEach, describe, expect, test, vi } from "vitest";
+import type { StateMachine } from "../../../src/runtime/api/state-machine.js";
 import { submitChange, submitProposal } from "../../../src/runtime/group/requests.js";
+import { StateLoader } from "../../../src/runtime/group/state-loader.js";
 import { FormatGate } from "../../../src/runtime/host/format-gate.js";
 import { Exclusions } from "../../../src/runtime/host/lifecycle/exclusions.js";
 import { reportOf } from "../../../src/runtime/host/locating/group-reports.js";
@@ -309,6 +311,32 @@ test("a deletion that fails is reported once, and is finished before the group s
   world.run(5000);
   expect(world.isOpen("a")).toBe(false);
   wipe.mockRestore();
+  world.until("a votes", () => raftOf(world, "b")?.configuration.voters.length === 2);
+  expect(world.values("a", "g")).toEqual(upTo(12));
+});
+
+test("a state machine that is slow to delete its storage holds up only its own group", () => {
+  const world = newWorld("ab", DISPOSABLE);
+  world.fillAndMove("a", "b");
+  const held: (() => void)[] = [];
+  const { makeMachine } = StateLoader.prototype;
+  const spy = vi.spyOn(StateLoader.prototype, "makeMachine").mockImplementation(function (this: StateLoader<StateMachine>) {
+    const machine: StateMachine = makeMachine.call(this);
+    const { durable } = machine;
+    const destroy = durable?.destroy?.bind(durable);
+    if (durable !== undefined) durable.destroy = (done) => void held.push(() => destroy?.(done));
+    return machine;
+  });
+  world.until("the deletion has begun", () => held.length > 0);
+  world.fill("a", "other", 1, ["a"]);
+  startChange(world, "b", { add: "a" });
+  world.run(30_000);
+  expect([world.isOpen("a"), held.length]).toEqual([false, 1]);
+  expect(world.warnings("a")).toContain("durable.destroy has not called done");
+  spy.mockRestore();
+  // A second call changes nothing.
+  held[0]?.();
+  held[0]?.();
   world.until("a votes", () => raftOf(world, "b")?.configuration.voters.length === 2);
   expect(world.values("a", "g")).toEqual(upTo(12));
 });

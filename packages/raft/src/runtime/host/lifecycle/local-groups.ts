@@ -7,7 +7,8 @@ import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
 import { groupRemoved } from "../../group/outcomes.js";
 import type { FindGroup } from "../../process/data-directory.js";
-import { perform, type Task } from "../../task.js";
+import { perform, runTask, type Task } from "../../task.js";
+import { Timers } from "../../timers.js";
 import type { GroupCensus } from "../health/group-census.js";
 import { listOf, ownIdOf, type Root } from "../host-view.js";
 import { standInId } from "../list/stand-in.js";
@@ -16,6 +17,11 @@ import { type GroupRecord, isEmptied, markerFileOf, type StoredTombstone } from 
 import { type GroupPhases, OPEN } from "./group-phases.js";
 import { OpenWaiters } from "./open-waiters.js";
 import type { RemovalMarkers } from "./removal-markers.js";
+
+/** No group starts, and the host does not close, while it waits for `durable.destroy`. */
+const DESTROY_WAIT_MICROS = 5_000_000;
+
+export const STILL_DESTROYING = "its state machine's durable.destroy has not called done yet";
 
 /** The local replica of a group. */
 export interface HostedGroup<Machine extends StateMachine> {
@@ -51,6 +57,8 @@ export class LocalGroups<Machine extends StateMachine> {
   readonly #byName = new Map<string, HostedGroup<Machine>>();
   /** The tombstones in the groups' files. Each lasts as long as its file, whatever the phase, because every rewrite must keep it. */
   readonly tombstones = new Map<number, StoredTombstone>();
+  /** The results of `durable.destroy` that no deletion has taken yet. One is undefined while its call is in progress. */
+  readonly #destructions = new Map<number, { result?: Error | null }>();
   /** Computed on first use, because the directory's incarnation is not known before. */
   #ownStandIn: MemberId | undefined;
   #isClosed = false;
@@ -183,10 +191,34 @@ export class LocalGroups<Machine extends StateMachine> {
     loader.close((message) => this.#parts.root.warning(message));
   }
 
-  /** Tells a closed group's on-disk state machine to delete its storage. */
+  /** Tells a closed group's on-disk state machine to delete its storage. If that takes long, it throws, and a later call has the result. */
   *destroyMachine(record: GroupRecord): Task<void> {
     // The group was removed, which the list has yet to show after a restart. The same storage may now belong to its successor.
     if (this.#byName.has(record.name)) return;
+    if (!this.#destructions.has(record.group)) yield* perform((resume) => this.#beginDestruction(record, () => resume(null)));
+    const result = this.#destructions.get(record.group)?.result;
+    if (result === undefined) throw new Error(STILL_DESTROYING);
+    this.#destructions.delete(record.group);
+    if (result !== null) throw result;
+  }
+
+  /** Calls back once it has ended, or the wait is over. */
+  #beginDestruction(record: GroupRecord, resume: () => void): void {
+    const destruction: { result?: Error | null } = {};
+    this.#destructions.set(record.group, destruction);
+    const wait = new Timers(this.#parts.root.clock).after(DESTROY_WAIT_MICROS, resume);
+    runTask(
+      () => this.#destroy(record),
+      (error) => {
+        destruction.result = error;
+        if (!wait.isPending) return;
+        wait.cancel();
+        resume();
+      },
+    );
+  }
+
+  *#destroy(record: GroupRecord): Task<void> {
     const { loader } = this.#parts.newNode(record, true);
     try {
       yield* loader.destroyMachine();
@@ -207,6 +239,7 @@ export class LocalGroups<Machine extends StateMachine> {
 
   /** Hides and stops a group that was removed. Returns its node, which must still be closed. */
   end(group: number): Group<Machine> | null {
+    this.#destructions.delete(group);
     const hosted = this.#byNumber.get(group);
     if (hosted === undefined) return null;
     hosted.state = "ending";

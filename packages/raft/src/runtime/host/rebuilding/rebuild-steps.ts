@@ -21,7 +21,7 @@ import { MAX_REASON_CHARACTERS } from "../../wire/payload.js";
 import { electionTimeouts, hostsText, isHostDown, listOf, ownIdOf, placementOf, type Root } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import { type GroupPhases, onDiskIn } from "../lifecycle/group-phases.js";
-import type { LocalGroups } from "../lifecycle/local-groups.js";
+import { type LocalGroups, STILL_DESTROYING } from "../lifecycle/local-groups.js";
 import { retiringIn } from "../placement/placement.js";
 
 /** The hold after a removal is long enough for the deletion, so that placement can finish a rebuild that was interrupted. */
@@ -154,6 +154,7 @@ export class RebuildSteps<Machine extends StateMachine = StateMachine> {
     if (step === "check") return this.#checkStorage(record);
     const hosted = local.get(group);
     const failure = failureOf(group);
+    if (failure === STILL_DESTROYING) return status("busy", `${host} has yet to delete its data: ${failure}`);
     if (step === "remove") {
       const tombstone = local.tombstones.get(group);
       if (tombstone?.data === "deleted" || onDiskIn(phases.of(group)) === "nothing") return DONE;
