@@ -6,6 +6,7 @@ import { StateLoader } from "../../../src/runtime/group/state-loader.js";
 import { FormatGate } from "../../../src/runtime/host/format-gate.js";
 import { Exclusions } from "../../../src/runtime/host/lifecycle/exclusions.js";
 import { reportOf } from "../../../src/runtime/host/locating/group-reports.js";
+import { createServing, LocalReplicas, type Reply } from "../../../src/runtime/host/routing/local-replicas.js";
 import { memberName } from "../../../src/runtime/member-id.js";
 import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
@@ -393,6 +394,27 @@ test.each([false, true])("a deleted group's entries keep no segment alive (resta
   for (const value of upTo(2)) world.write("a", "busy", value, LARGE);
   world.run(1000);
   expect(world.filesOf("a", /\.segment$/).filter((path) => before.slice(0, -1).includes(path))).toEqual([]);
+});
+
+test("a returning member whose prefix lists it as a voter leaves routed calls to other hosts", () => {
+  const world = newWorld("ab");
+  keepLogs(world);
+  world.fill("a", "g", 1, ["a"]);
+  world.changeGroup("a", "g", { add: "b" });
+  world.changeGroup("a", "g", { remove: "b" });
+  for (const value of upTo(60)) world.write("a", "g", value, LARGE);
+  world.changeGroup("a", "g", { add: "b" });
+  world.changeGroup("b", "g", { remove: "a" });
+  world.awaitDeleted("a");
+  startChange(world, "b", { add: "a" });
+  world.until("a has a prefix", () => (raftOf(world, "a")?.lastApplied ?? 0) > 10);
+  expect(raftOf(world, "a")?.configuration.voters.map(memberName)).toEqual(["a"]);
+  const { host, clock } = world.at("a");
+  const { number: group } = world.node("a", "g");
+  const reply = vi.fn<Reply>();
+  const request = { group, operation: "command", message: commandOf(99), caller: "", seen: null } as const;
+  new LocalReplicas(host).serve(createServing(request, clock.now(), 1_000_000, reply), clock.now());
+  expect(reply.mock.calls).toMatchObject([[{ code: "notLeader", outcome: "not-executed" }, null]]);
 });
 
 test("a member that returns below the former start of its log can be closed and reopened", () => {

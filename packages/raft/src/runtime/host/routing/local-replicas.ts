@@ -212,7 +212,7 @@ export class LocalReplicas {
 
 function isVoting({ running }: Group): boolean {
   const raft = running?.raft;
-  return raft !== undefined && !raft.isDismissed && mayServe(raft.configuration, raft.id, raft.role);
+  return raft !== undefined && !raft.isDismissed && !raft.isBehindTombstone && mayServe(raft.configuration, raft.id, raft.role);
 }
 
 /** Whether a replica can make progress: it is connected to a leader, and its disk responds. */
