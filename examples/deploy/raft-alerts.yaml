@@ -97,7 +97,7 @@ groups:
           severity: warning
         annotations:
           summary: Cluster {{ $labels.job }} has {{ $value }} groups that cannot move to their hosts.
-          description: Run `quorate status --data` with the directory of any host to see why. See docs/guides/many-groups.md.
+          description: Run `quorate status --data` with the directory of any host to see why. See docs/guides/hosts.md.
 
       # `for` is longer than the range, so that the leader changes of one deploy do not trigger the alert.
       - alert: QuorateRaftLeaderUnstable
