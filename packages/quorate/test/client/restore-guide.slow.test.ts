@@ -56,7 +56,7 @@ async function backUp(count: number): Promise<string[]> {
 
 test.each([
   ["with placement", "docs/guides/disaster.md", { placement: { replicas: 3 } }, 4, 4],
-  ["without it", "docs/guides/many-groups.md", {}, 3, 1],
+  ["without it", "docs/guides/hosts.md", {}, 3, 1],
 ])("%s", { timeout: 120_000 }, async (_, page, options, hostCount, restoring) => {
   const folders = await backUp(restoring);
   const { cluster, hosts } = await openHosts(["a", "b", "c", "d"].slice(0, hostCount), options);
