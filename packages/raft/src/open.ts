@@ -96,8 +96,9 @@ export async function openRaftHost<Machine extends StateMachine>(
     MEMBER_ALIASES,
   );
   extras = readOptions("openRaftHost", HOOKS, extras);
-  // A program with a single group does not pay for loading this code.
-  const { createGroupHost, createHostApi } = await import("./runtime/facade/raft-host.js");
+  // A program with a single group does not pay for loading this code. A module keeps the async context of its first import.
+  await emptyContextReady;
+  const { createGroupHost, createHostApi } = await detached(() => import("./runtime/facade/raft-host.js"));
   return await opening<RaftHost<Machine>>((opened, refused) => {
     const socket = new ControlSocket();
     const host = createGroupHost(

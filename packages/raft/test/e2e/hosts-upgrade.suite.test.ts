@@ -213,24 +213,35 @@ test.skipIf(OLD_PROGRAM === undefined).for(["this build", "the other build"])(
     const { old, hosts, open, close } = await setUp();
     const hostOf = (id: string) => present(hosts.get(id), id);
     const placement = { replicas: 3 };
-    await Promise.all(
-      NAMES.map((id) =>
-        open(id, id === "a" ? current : old, { placement, priority: id === (leading === "this build" ? "a" : "b") ? 100 : 1 }),
-      ),
-    );
-    const canary = hostOf("a");
+    const preferred = leading === "this build" ? "a" : "b";
+    const start = (id: string) => open(id, id === "a" ? current : old, { placement, priority: id === preferred ? 100 : 1 });
+    await Promise.all(NAMES.map(start));
     for (const { name } of GROUPS) {
-      await canary.createGroup(name, LONG_TIMEOUT);
-      await retrying(() => canary.route(name).propose(Uint8Array.of(7)));
+      await hostOf("a").createGroup(name, LONG_TIMEOUT);
+      await retrying(() => hostOf("a").route(name).propose(Uint8Array.of(7)));
     }
+    // A leader that closes hands over to the voter with the highest priority.
+    for (;;) {
+      await retrying(() => hostOf(preferred).locate("absent", LONG_TIMEOUT));
+      const leader = hostOf(preferred).status().host.leader?.name;
+      if (leader === preferred) break;
+      if (leader === undefined) continue;
+      await close(leader, true);
+      await start(leader);
+    }
+    const canary = hostOf("a");
     for (const id of ["e", "f"]) {
       const address = `127.0.0.1:${(await freePorts(1))[0]}`;
       await open(id, current, { address, join: true, placement, priority: 1 });
+      await until(
+        () => canary.readiness().ready,
+        () => "a to be ready",
+      );
       await retrying(() => canary.membership.add({ name: id, address }, LONG_TIMEOUT));
     }
     await until(
-      () => canary.status().host.leader?.name === (leading === "this build" ? "a" : "b"),
-      () => "the preferred host to lead group 0",
+      () => canary.status().placement?.settled === true,
+      () => "the groups to move",
     );
 
     await Promise.all(["d", "e"].map((id) => canary.retire(id, { timeoutMs: 120_000 })));
