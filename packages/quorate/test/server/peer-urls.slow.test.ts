@@ -53,7 +53,7 @@ test("with peer TLS, a member joins by its https:// URL and is listed with it", 
   const { own, others, shared, quorate } = await start("https");
   const url = `https://${others[0]}`;
   await open({ name: "b", ...shared, join: true, peerAddress: url, listenPeer: url });
-  const added = await quorate("add", url);
+  const added = await quorate("add", url, "--force");
   // A stall on a busy machine can cause an election.
   const voter = "(leader|voter)";
   expect(await quorate("list"), added).toMatch(new RegExp(`${voter} +https://${own} .*\\n.*${voter} +${url} `));
