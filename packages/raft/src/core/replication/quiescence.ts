@@ -66,9 +66,8 @@ function isIdle(state: RaftState, leadership: Leadership): boolean {
  * of many groups overload a process, every response is late, and the groups would keep each other awake. `extraRounds` earlier
  * rounds count too, because on slow links the members can take turns, so that no single round finds all their responses.
  */
-function hasRecentContact({ progress, quiescent }: Leadership, extraRounds = 0): boolean {
-  // A response from before a quiescent period is too old to count.
-  for (const each of progress.values()) if (!isAbsent(each) && (quiescent || each.unansweredRounds > extraRounds)) return false;
+function hasRecentContact({ progress }: Leadership, extraRounds = 0): boolean {
+  for (const each of progress.values()) if (!isAbsent(each) && each.unansweredRounds > extraRounds) return false;
   return true;
 }
 
@@ -81,7 +80,7 @@ export function considerQuiescence(state: RaftState, leadership: Leadership, isC
   // Rule 6. A round that was withheld from a member (live-hosts.ts) does not postpone the idle round either.
   if (isComplete) leadership.roundAt = state.now;
   const needed = leadership.servesLeaseReads ? LEASE_IDLE_ROUNDS : IDLE_ROUNDS;
-  // The round that ends a quiescent period needs responses of its own, so the next one must not look further back.
+  // A response from before a quiescent period is too old to count, so the round that ends it must get responses of its own.
   if (leadership.quiescent) leadership.idleRounds = Math.min(leadership.idleRounds, needed - 1);
   const mayQuiesce = leadership.idleRounds >= needed && hasRecentContact(leadership, leadership.idleRounds - needed);
   for (const progress of leadership.progress.values()) progress.unansweredRounds += 1;

@@ -105,8 +105,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "QU02",
       title: "responses from before a quiescent period let a leader quiesce again",
-      find: "(quiescent || each.unansweredRounds > extraRounds)",
-      replace: "!quiescent && each.unansweredRounds > extraRounds",
+      find: "Math.min(leadership.idleRounds, needed - 1)",
+      replace: "Math.max(leadership.idleRounds, needed)",
     },
   ]),
   ...bugsIn("packages/raft/src/core/handlers.ts", "core/quiescence", [

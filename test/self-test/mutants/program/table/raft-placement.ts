@@ -147,8 +147,8 @@ export const PLACEMENT: readonly Mutant[] = [
     {
       id: "PM09",
       title: "a leader responds before it has applied the mark",
-      find: "list.knownThrough < index",
-      replace: "list.knownThrough < 0",
+      find: "list.knownThrough < index) return null;",
+      replace: "list.knownThrough < 0) return null;\n    index = 0;",
       caughtBy: { file: RETIRE, test: "list is stale" },
     },
   ]),

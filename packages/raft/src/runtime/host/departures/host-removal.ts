@@ -129,8 +129,13 @@ export class HostRemoval {
     const { root, farewell } = this.#parts;
     const { wanted, options, expiresAt } = current;
     const names = wanted.kind === "members" ? (wanted.remove ?? []) : [];
-    // `submitChange` refuses the call itself if the host has stopped, or does not know a member.
-    if (!root.isUp || current.isAborted || !hostsOf(root).some((id) => names.includes(memberName(id))))
+    // `submitChange` refuses the call itself if the host has stopped, or knows no leader or no such member.
+    if (
+      !root.isUp ||
+      root.running.raft.leaderId === null ||
+      current.isAborted ||
+      !hostsOf(root).some((id) => names.includes(memberName(id)))
+    )
       return { options, warnings: [] };
     yield* call((done) => submitRead(root, "linearizable", this.#remainingMs(current), done));
     const { configuration, configurationIndex, commitIndex } = root.running.raft;
