@@ -86,7 +86,7 @@ export class PersistentStateChecker {
     // The snapshot ends with a committed entry of a later term. Terms never fall along a log, so the acknowledged entry was
     // replaced and never committed.
     const { lastIncludedIndex, lastIncludedTerm } = raft.snapshot;
-    if (acknowledged.index > lastIncludedIndex && acknowledged.term < lastIncludedTerm) {
+    if (acknowledged.index >= lastIncludedIndex && acknowledged.term < lastIncludedTerm) {
       this.#of(name).acknowledged = { index: lastIncludedIndex, term: lastIncludedTerm };
       return;
     }
