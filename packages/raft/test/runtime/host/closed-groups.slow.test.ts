@@ -16,11 +16,11 @@ import { commandOf } from "./virtual-hosts.js";
 afterEach(() => void vi.restoreAllMocks());
 
 describe("a former member closes the group", () => {
-  test("after ten election timeouts, keeps its files, and counts as a host without a replica", () => {
+  test("after three election timeouts, keeps its files, and counts as a host without a replica", () => {
     const world = new PlacedWorld("ab");
     world.fillAndMove("a", "b");
     const node = world.node("a", "g");
-    world.run(9000);
+    world.run(2500);
     const files = world.filesOf("a", /^groups\//);
     expect(node.running).not.toBeNull();
     world.run(5000);

@@ -266,7 +266,7 @@ describe("nothing is deleted", () => {
     const world = newWorld("abcd");
     world.fillAndMove("a", "bcd");
     const { name } = world.node("b", "g").leader() ?? expect.fail();
-    world.run(9000);
+    world.run(2000);
     // The leader takes the silence of its followers for a pause of its own, and so never steps down.
     const leader = raftOf(world, name) ?? expect.fail();
     const advance = leader.advance.bind(leader);

@@ -3,7 +3,8 @@
  * decides alone. exclusions.ts then asks the group's leader whether the data may be deleted. Until the directory is marked against
  * release 0.13.0, groups are closed only with placement, as in that release, and nothing is deleted.
  *
- * 1. A group is closed once a committed configuration excludes this host, and no leader has contacted it for ten election timeouts.
+ * 1. A group is closed once a committed configuration excludes this host, and no leader has contacted it for ten election timeouts,
+ *    or for three if it knows of its removal, and has not been reopened.
  * 2. Closing deletes nothing. The snapshots stay in the group's folder, and the term, the vote and the entries stay in the shared
  *    log, which carries them forward (log/carry-forward.ts).
  * 3. A leader's message or a request for a vote reopens the group (reconcile-rules.ts, reopenings.ts), so a group that needs this host
@@ -29,6 +30,8 @@ import type { Reopenings } from "./reopenings.js";
 
 /** Long enough for a leader to repeat its notice of the removal, and for a new leader to resume a move that adds this host. */
 const SILENT_TIMEOUTS = 10;
+/** A replica that was told of its removal expects no further message, and a full host needs its space. */
+const DISMISSED_TIMEOUTS = 3;
 const MAX_BATCH = 64;
 
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
@@ -95,7 +98,9 @@ export class GroupCloser<Machine extends StateMachine> {
   #isDue(node: Group): boolean {
     const { root, clock, phases, local, reopenings } = this.#parts;
     const since = Math.max(this.#silentSince.get(node) ?? clock.now(), heardAt(node));
-    if (clock.now() - since < electionTimeouts(root, SILENT_TIMEOUTS * reopenings.silenceFactorOf(node.number))) return false;
+    const hasJustLeft = node.running?.raft.isDismissed === true && !reopenings.wasReopened(node.number);
+    const timeouts = hasJustLeft ? DISMISSED_TIMEOUTS : SILENT_TIMEOUTS * reopenings.silenceFactorOf(node.number);
+    if (clock.now() - since < electionTimeouts(root, timeouts)) return false;
     const hosted = local.get(node.number);
     const isOpen = hosted?.node === node && hosted.state === "open" && phases.of(node.number).is === "open";
     return isOpen && this.#isExcluded(node) && canUnload(node);

@@ -14,8 +14,12 @@ export class Reopenings {
    * reopening for a candidate doubles the time for which the group stays open.
    */
   begin(group: number, summoner: Summoner): void {
-    if (summoner === "leader") this.#silenceFactors.delete(group);
+    if (summoner === "leader") this.#silenceFactors.set(group, 1);
     else this.#silenceFactors.set(group, Math.min(2 * this.silenceFactorOf(group), MAX_FACTOR));
+  }
+
+  wasReopened(group: number): boolean {
+    return this.#silenceFactors.has(group);
   }
 
   /** How many times longer than usual the group must go without a leader before it is closed again. */
