@@ -15,13 +15,13 @@ const abc = report("abc");
 test.each<[string, Reports, Reports, string, string]>([
   ["all voters run", { a: abc }, { a: abc, b: abc, c: abc }, "weakened", "needed"],
   ["it is down, and the others run", { a: abc }, { a: abc, c: abc }, "weakened", "needed"],
-  ["it is no member", { a: report("ac") }, { a: report("ac") }, "released", "released"],
+  ["it is not a member", { a: report("ac") }, { a: report("ac") }, "released", "released"],
   ["it is a learner", { a: report("abc") }, { a: report("ac") }, "released", "needed"],
   ["it is the only voter", { b: report("b") }, { b: report("b") }, "needed", "needed"],
   ["another voter is down", { a: abc }, { a: abc, b: abc }, "needed", "needed"],
   ["another voter has failed", { a: abc }, { a: abc, b: abc, c: report("abc", { isRunning: false }) }, "needed", "needed"],
   [
-    "another voter is no host",
+    "another voter is a former host",
     { a: report("abx") },
     { a: report("abx"), b: report("abx"), x: report("abx") },
     "needed",
