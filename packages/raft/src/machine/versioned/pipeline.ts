@@ -20,7 +20,7 @@ interface Unapplied {
   readonly changes: readonly Change[];
   readonly steps: readonly Step[];
   /** Estimates the cost of rebuilding its overlays: the entry's bytes, plus the elements of the arrays that it rearranges. */
-  readonly weight: number;
+  weight: number;
 }
 
 /** Rebuilding this much takes some milliseconds. Beyond it, commands wait until entries have been applied. */
@@ -70,13 +70,21 @@ export class Pipeline {
     return this.#appliedWeight === 0 || this.#appliedWeight >= (this.#weight - NEGLIGIBLE_WEIGHT) * REBUILD_FRACTION;
   }
 
-  /** Adds the entry that was encoded with `link`. Nothing may modify the changes or their values afterwards. */
-  add(entry: Uint8Array, changes: readonly Change[] = [], steps: readonly Step[] = []): Uint8Array {
-    const { stamp } = this.link;
-    let weight = entry.length;
+  /** Makes a command of the next entry visible to later ones. Nothing may modify the changes or their values afterwards. */
+  stage(changes: readonly Change[], steps: readonly Step[]): void {
+    let weight = 0;
     for (const change of changes) if ((change.moves?.length ?? 0) > 0 && shiftOf(change) === 0) weight += change.length;
-    this.#entries.push({ stamp, changes, steps, weight });
+    this.#entries.push({ stamp: this.link.stamp, changes, steps, weight });
     this.#weight += weight;
+  }
+
+  /** Ends the entry that was encoded with `link`. */
+  seal(entry: Uint8Array): Uint8Array {
+    const { stamp } = this.link;
+    const last = this.#entries.at(-1);
+    if (last?.stamp === stamp) last.weight += entry.length;
+    else this.#entries.push({ stamp, changes: [], steps: [], weight: entry.length });
+    this.#weight += entry.length;
     this.link = { base: stamp, stamp: stamp + 1 };
     return entry;
   }
@@ -95,7 +103,7 @@ export class Pipeline {
   #dropApplied(): void {
     const { stamp } = this.#applied.header;
     if (stamp === this.#base) return;
-    const count = this.#entries.length - (this.link.base - stamp);
+    const count = this.#entries.findLastIndex((each) => each.stamp === stamp) + 1;
     if (this.#entries[count - 1]?.stamp !== stamp)
       invariant(false, "only a pipeline's own entries change its base", `stamp ${stamp} after ${this.#base}`);
     for (const { weight } of this.#entries.splice(0, count)) {

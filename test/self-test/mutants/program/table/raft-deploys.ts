@@ -134,7 +134,7 @@ export const DEPLOYS: readonly Mutant[] = [
       replace: "applied.events",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "machine/deploys", [
+  ...bugsIn("packages/raft/src/machine/versioned/command-run.ts", "machine/deploys", [
     {
       id: "VD19",
       title: "a key that only initial has commits NaN",

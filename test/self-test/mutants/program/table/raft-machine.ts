@@ -132,7 +132,7 @@ export const MACHINE: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "machine/plain-data", [
+  ...bugsIn("packages/raft/src/machine/versioned/command-run.ts", "machine/plain-data", [
     {
       id: "PD06",
       title: "array moves are written to the log while a member runs an earlier release that cannot read them",
@@ -208,7 +208,7 @@ export const MACHINE: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "machine/refusals", [
+  ...bugsIn("packages/raft/src/machine/versioned/command-run.ts", "machine/refusals", [
     {
       id: "OM15",
       title: "many large primitive changes are encoded before their size is checked",

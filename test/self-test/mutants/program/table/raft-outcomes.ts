@@ -247,7 +247,7 @@ export const OUTCOMES: readonly Mutant[] = [
       {
         id: "OU35",
         title: "a rejected command's entry is missing from the pipeline",
-        find: "this.#pipeline.add(encodeEffects(link, { ...effects, result: result.subarray(0, space) }))",
+        find: "this.#pipeline.seal(encodeEffects(link, { ...effects, result: result.subarray(0, space) }))",
         replace: "encodeEffects(link, { ...effects, result: result.subarray(0, space) })",
         caughtBy: { file: "machine/versioned", test: "a command sees the earlier successful commands of its batch" },
       },

@@ -76,24 +76,33 @@ export const VERSIONED: readonly Mutant[] = [
       caughtBy: { file: "machine/repair" },
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "sim/versioned/seeds", [
-    {
-      id: "VM03",
-      title: "a command's changes reach the leader's state before they are committed",
-      find: "return this.#pipeline.add(entry, changes, steps);",
-      replace: "for (const change of changes) this.#applied.tree.apply(change);\nreturn this.#pipeline.add(entry, [], steps);",
-    },
+  ...bugsIn("packages/raft/src/machine/versioned/command-run.ts", "sim/versioned/seeds", [
     {
       id: "VM04",
       title: "a rejected command's changes are logged",
-      find: "encodeRejection(definition.codec, error, outcome.drafts.meter), [], before)",
-      replace: "encodeRejection(definition.codec, error), outcome.drafts.changes(), before)",
+      find: "result, changes: [], steps: before",
+      replace: "result, changes: outcome.drafts.changes(), steps: before",
     },
     {
       id: "VM06",
       title: "a command does not see the changes of the earlier commands in its batch",
       find: "this.#pipeline.catchUp();\n    return this.#call(",
       replace: "return this.#call(",
+    },
+    {
+      id: "VL10",
+      title: "a timer that is rejected by a check of this.version is discarded during a rolling upgrade",
+      find: "before.length > 0 && scope.hasReadVersion",
+      replace: "before.length < 0 && scope.hasReadVersion",
+      caughtBy: { file: "machine/repair" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "sim/versioned/seeds", [
+    {
+      id: "VM03",
+      title: "a command's changes reach the leader's state before they are committed",
+      find: "this.#pipeline.stage(changes, steps);",
+      replace: "for (const change of changes) this.#applied.tree.apply(change);\nthis.#pipeline.stage([], steps);",
     },
     {
       id: "VM11",
@@ -107,13 +116,6 @@ export const VERSIONED: readonly Mutant[] = [
       find: "slices.run(this.#applied.definition.versioning.timeLimit, step)",
       replace: "slices.run({ ms: Number.POSITIVE_INFINITY }, step)",
       caughtBy: { file: "machine/time-limit" },
-    },
-    {
-      id: "VL10",
-      title: "a timer that is rejected by a check of this.version is discarded during a rolling upgrade",
-      find: "before.length > 0 && scope.hasReadVersion",
-      replace: "before.length < 0 && scope.hasReadVersion",
-      caughtBy: { file: "machine/repair" },
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/pipeline.ts", "sim/versioned/seeds", [
@@ -266,7 +268,7 @@ export const VERSIONED: readonly Mutant[] = [
       replace: "null",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "machine/slow-work", [
+  ...bugsIn("packages/raft/src/machine/versioned/command-run.ts", "machine/slow-work", [
     {
       id: "VL22",
       title: "a command that catches the error of its time limit is committed",

@@ -1,0 +1,217 @@
+/**
+ * Runs one command on the leader. It sees the effects of the earlier ones through the pipeline. The applied state is never touched, so
+ * nothing uncommitted is visible to reads, snapshots, watchers or handlers.
+ */
+import type { CodeVersion, LeaderContext } from "../../runtime/api/executor.js";
+import { shown } from "../../runtime/api/given-options.js";
+import { describeOverrun, NO_LIMIT } from "../../runtime/api/time-limit.js";
+import { AFTER_ITS_CALL, callWithDrafts, type Outcome } from "../drafts/call.js";
+import type { DraftChange } from "../drafts/draft.js";
+import type { DraftScope } from "../drafts/scope.js";
+import { checkPlaced } from "../drafts/stored-tree.js";
+import { NOT_A_COMMAND, RETURNED_PROMISE, Rejection } from "../values/errors.js";
+import { encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../values/messages.js";
+import { decode } from "../values/round-trip.js";
+import { SizeMeter, TooLarge } from "../values/size-meter.js";
+import { InvalidValue, isObject, isPromise } from "../values/values.js";
+import type { Applied } from "./applied.js";
+import { decodeRepair, type Handler } from "./definition.js";
+import type { Step } from "./entries.js";
+import { describeFailure } from "./location.js";
+import { describeMissing, Traces } from "./missing-keys.js";
+import type { Pipeline } from "./pipeline.js";
+import { BacklogFull, type Scope } from "./staged-backlog.js";
+
+/** Names the entry of a repair, for tools that display the log. */
+const REPAIR_NAME = Buffer.from("(repair)");
+const MIN_METERED_BYTES = 4 * 1024 * 1024;
+
+/** Why a command produced no entry of its own. */
+export type Failure = { readonly message: string; readonly code?: RefusalCode; readonly hasOverrun?: true };
+
+/** A command or a repair. */
+interface Work {
+  readonly title: string;
+  readonly name: Uint8Array;
+  readonly handler: Handler;
+  readonly args: () => unknown[];
+}
+
+/** A command that has succeeded or was rejected. Nothing refers to its drafts any more. */
+export interface Ran {
+  /** Starts the message of a failure. */
+  readonly title: string;
+  readonly name: Uint8Array;
+  readonly result: Uint8Array;
+  readonly changes: readonly DraftChange[];
+  readonly steps: readonly Step[];
+}
+
+export function failureOf({ title }: { readonly title: string }, reason: string): Failure {
+  return { message: `${title} failed and changed nothing: ${reason}` };
+}
+
+/** Runs the commands of one batch. */
+export class CommandRunner {
+  stopwatch = NO_LIMIT;
+  /** Whether every member can apply moves. Otherwise, an element that moves is logged as a copy. */
+  readonly mayMove: boolean;
+  readonly #applied: Applied;
+  readonly #pipeline: Pipeline;
+  readonly #context: LeaderContext;
+  readonly #hint: () => string;
+  /** The keys of `initial` that the state lacks. */
+  readonly #missing: readonly (readonly string[])[];
+  readonly #missingNames: ReadonlySet<PropertyKey>;
+
+  /** `hint` gives a likely cause of failures, to append to their messages. */
+  constructor(applied: Applied, pipeline: Pipeline, context: LeaderContext, hint: () => string) {
+    this.#applied = applied;
+    this.#pipeline = pipeline;
+    this.#context = context;
+    this.#hint = hint;
+    this.#missing = applied.definition.initialKeys.missingFrom(applied.tree.draftBase);
+    this.#missingNames = new Set(this.#missing.flatMap((path) => path.slice(-1)));
+    this.mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
+  }
+
+  /** `before` are the effects that remain even if the command is rejected. */
+  run(command: Uint8Array, before: readonly Step[]): Ran | Failure {
+    const work = this.#workOf(command);
+    if ("message" in work) return work;
+    this.#pipeline.catchUp();
+    return this.#call(work, before);
+  }
+
+  #workOf(command: Uint8Array): Work | Failure {
+    const { codec, commands, repairs } = this.#applied.definition;
+    const split = splitCommand(command);
+    if (split === null) {
+      const handler = repairs.get(decodeRepair(command) ?? "");
+      return handler === undefined
+        ? { message: NOT_A_COMMAND }
+        : { title: "the repair", name: REPAIR_NAME, handler, args: () => [] };
+    }
+    const handler = commands.get(split.name);
+    if (handler === undefined)
+      return {
+        message: `the leader, ${this.#context.name}, has no command ${shown(split.name)}, so nothing changed: call it once the leader runs code that defines it`,
+      };
+    return {
+      title: `the command ${split.name}`,
+      name: nameOf(command),
+      handler,
+      args: () => decode(codec, split.args) as unknown[],
+    };
+  }
+
+  /** With `fills`, the state first gets the keys of `initial` that it lacks. */
+  #attempt(work: Work, before: readonly Step[], fills = false): { readonly outcome: Outcome<unknown>; readonly scope: Scope } {
+    const { definition, tree } = this.#applied;
+    const { overlays, staged } = this.#pipeline;
+    const stopwatch = this.stopwatch;
+    const options = {
+      codec: definition.codec,
+      purpose: "command",
+      overlays,
+      mayMove: this.mayMove,
+      watchedKeys: this.#missingNames,
+      stopwatch,
+      meter: this.#newMeter(),
+    } as const;
+    let scope!: Scope;
+    const outcome = callWithDrafts(tree.draftBase, options, (state) => {
+      if (fills) definition.initialKeys.fill(state);
+      scope = staged.scope(before);
+      return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch, this.#newMeter());
+    });
+    return { outcome, scope };
+  }
+
+  #call(work: Work, before: readonly Step[]): Ran | Failure {
+    const { definition } = this.#applied;
+    const stopwatch = this.stopwatch;
+    const { outcome, scope } = this.#attempt(work, before);
+    const failed = (reason: string): Failure => failureOf(work, reason);
+    try {
+      if (stopwatch.overrun !== null) return { ...failed(describeOverrun(stopwatch.overrun)), hasOverrun: true };
+      if (outcome.ok) return this.#succeeded(work, outcome.result, outcome.drafts, scope.steps);
+      const { error } = outcome;
+      if (error instanceof BacklogFull) return { ...failed(error.message), code: "overloaded" };
+      if (error instanceof TooLarge) throw error;
+      if (!(error instanceof Rejection)) return failed(`${describeFailure(error)}${this.#hint()}`);
+      // A timer has no caller that could try again after the migration, so a check of the version must not discard it.
+      if (before.length > 0 && scope.hasReadVersion && this.#applied.header.version < definition.versioning.version)
+        return { message: `${work.title} was rejected after it read this.version${this.#hint()}` };
+      const result = encodeRejection(definition.codec, error, outcome.drafts.meter);
+      return { title: work.title, name: work.name, result, changes: [], steps: before };
+    } catch (error) {
+      if (error instanceof TooLarge)
+        return failed(
+          `its changes, result, timers and events take far more than maxEntryBytes (${this.#context.maxEntryBytes}), or contain a cycle: return less, leave large containers in place, or split the work into several commands`,
+        );
+      return failed(error instanceof InvalidValue ? error.message : describeFailure(error));
+    } finally {
+      outcome.drafts.close(AFTER_ITS_CALL);
+    }
+  }
+
+  /** An entry that is somewhat too large is still encoded, so that the error can name its largest part. */
+  #newMeter(): SizeMeter {
+    return new SizeMeter(this.#applied.definition.codec, Math.max(2 * this.#context.maxEntryBytes, MIN_METERED_BYTES));
+  }
+
+  #succeeded(work: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Ran {
+    if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
+    const changes = drafts.changes();
+    checkPlaced(drafts);
+    addUncopied(this.#newMeter(), changes);
+    const encoded = encodeResult(this.#applied.definition.codec, result, drafts.meter);
+    if (this.#missing.length > 0 && drafts.mayHaveMissedKey) this.#checkMissingKeys(work, this.#tracesOf(result, changes, steps));
+    return { title: work.title, name: work.name, result: encoded, changes, steps };
+  }
+
+  #tracesOf(result: unknown, changes: readonly DraftChange[], steps: readonly Step[]): Traces {
+    const { codec } = this.#applied.definition;
+    const added = steps.flatMap((step) => (step.kind === "add" ? (splitCommand(step.message) ?? []) : []));
+    const stored = new Traces([changes.map(({ members }) => members), added.map(({ args }) => decode(codec, args))]);
+    // Text in a result may just report that a key has been deleted.
+    stored.nans += new Traces(result).nans;
+    return stored;
+  }
+
+  /** NaN can be intended. It is not if no argument is NaN, and it disappears when the command runs with the missing keys. */
+  #checkMissingKeys(work: Work, traces: Traces): void {
+    const hasNaN = traces.nans > 0 && new Traces(work.args()).nans === 0;
+    if (!hasNaN && !traces.hasText) return;
+    const { outcome: rerun, scope } = this.#attempt(work, [], true);
+    try {
+      const filled = rerun.ok ? this.#tracesOf(rerun.result, rerun.drafts.changes(), scope.steps) : new Traces(null);
+      if ((hasNaN && filled.nans < traces.nans) || traces.isCompletedBy(filled))
+        throw new InvalidValue(`it computed with undefined, because ${describeMissing(this.#missing)}`);
+    } finally {
+      rerun.drafts.close(AFTER_ITS_CALL);
+    }
+  }
+}
+
+/** Counts the parts of changes that needed no copy, and have therefore not been counted yet. */
+function addUncopied(meter: SizeMeter, changes: readonly DraftChange[]): void {
+  for (const { path, deleted, members } of changes) {
+    for (const key of path) meter.add(key);
+    for (const key of deleted) meter.add(key);
+    for (const member of members) {
+      meter.add(member[0]);
+      if (!isObject(member[1])) meter.add(member[1]);
+    }
+  }
+}
+
+/** A member that holds back a migration must remain able to return to its previous release. */
+function acceptsMoves(code: CodeVersion | null): boolean {
+  return code !== null && (code.entryFormat ?? 1) >= 2 && code.allowed >= code.version;
+}
+
+export function nameOf(command: Uint8Array): Uint8Array {
+  return command.subarray(2, 2 + (command[1] ?? 0));
+}
