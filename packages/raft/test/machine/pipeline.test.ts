@@ -1,8 +1,7 @@
 /** A leader runs batches ahead of its applied state. The simulator and the differential tests cover random pipelines. */
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { defineMachine } from "../../src/index.js";
-import { addToOverlays } from "../../src/machine/drafts/overlay.js";
-import { StagedBacklog } from "../../src/machine/versioned/staged-backlog.js";
+import { PendingTree } from "../../src/machine/drafts/pending-tree.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import type { SessionRequest } from "../../src/runtime/group/session-table/request.js";
 import { SessionTable } from "../../src/runtime/group/session-table/table.js";
@@ -250,16 +249,16 @@ describe("a pipeline", () => {
     expect(running.leader.mayRunAhead()).toBe(true);
   });
 
-  test("of many tiny batches is rebuilt in linear time", () => {
+  test("of many tiny batches never waits, and is swept in linear time", () => {
     const running = start();
-    const entries = running.batch(range(200).map(() => add.command));
-    const record = vi.spyOn(StagedBacklog.prototype, "record");
-    for (let step = 0; step < 200; step += 1) {
+    const entries = range(200).flatMap((count) => running.batch([add.command], count > 1));
+    const sweep = vi.spyOn(PendingTree.prototype, "sweep");
+    for (let step = 0; step < 1000; step += 1) {
       running.apply(entries.splice(0, 1));
-      while (entries.length < 200 && running.leader.mayRunAhead()) entries.push(...running.batch([add.command], true));
-      expect(entries.length).toBeGreaterThan(175);
+      expect(running.leader.mayRunAhead()).toBe(true);
+      entries.push(...running.batch([add.command], true));
     }
-    expect(record.mock.calls.length).toBeLessThan(20 * 200);
+    expect(sweep.mock.calls.length).toBeOneOf([4, 5]);
   });
 
   test("asserts that its entries fit the applied state", () => {
@@ -268,7 +267,7 @@ describe("a pipeline", () => {
     new LocalLeader(counter, running.machine).run([add.command]);
     expect(() => running.leader.mayRunAhead()).toThrow("only a pipeline's own entries change its base");
     const change = { path: ["missing"], deleted: [], members: [], length: 0 };
-    expect(() => addToOverlays(new Map(), {}, change)).toThrow("an unapplied change has a container");
+    expect(() => new PendingTree().stage({}, change)).toThrow("an unapplied change has a container");
   });
 });
 

@@ -4,7 +4,7 @@
  * way, so the draft then switches to a list of all slots, from which it derives moves.
  */
 import { LONG_ARRAY } from "../values/arrays.js";
-import { type Move, NONE } from "../values/change.js";
+import { type Change, type Move, NONE } from "../values/change.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
 import type { Member } from "../values/round-trip.js";
 import {
@@ -19,9 +19,9 @@ import {
   withLength,
 } from "../values/values.js";
 import { FROZEN_STEPS_PER_COUNT } from "./cursor.js";
-import { Draft, type DraftChange, extended } from "./draft.js";
-import { ArrayOverlay } from "./overlay.js";
+import { Draft, extended } from "./draft.js";
 import { type Patch, SMALL_BYTES, takesAtLeast } from "./patch.js";
+import { Elements, type Pending } from "./pending-tree.js";
 
 /** The index of an original element, a value that the command stored, or a hole. `from` is the index that the value may equal. */
 type Slot = number | { readonly value: unknown; readonly from?: number } | undefined;
@@ -46,14 +46,15 @@ const PATCHED = 2;
 export class ArrayDraft extends Draft {
   readonly mayChangeInPlace = this.scope.purpose === "query" && Object.isExtensible(this.base);
   /** The elements before this command. */
-  readonly #original =
-    (this.scope.overlays?.get(this.base) as ArrayOverlay | undefined) ?? new ArrayOverlay(this.base as unknown[]);
+  readonly #original = new Elements(this.base as unknown[], this.pending);
   /** By original index. */
   readonly #children: object[] = [];
   // These describe the array until it has `#slots`. A *position* is an index plus `#shifted`.
   #length = this.#original.length;
   #shifted = 0;
+  /** The slots that were written at original positions, and those that follow them. */
   #written: Map<number, Slot> | null = null;
+  #appended: Slot[] | null = null;
   #overwrites = 0;
   #slots: Slot[] | null = null;
   /** Marks the original elements that the final array contains. */
@@ -185,13 +186,18 @@ export class ArrayDraft extends Draft {
     if (this.#slots !== null) return this.#slots[index];
     if (index >= this.#length) return undefined;
     const position = index + this.#shifted;
-    if (this.#written?.has(position) === true) return this.#written.get(position);
-    return position < this.#original.length ? position : undefined;
+    if (position >= this.#original.length) return this.#appended?.[position - this.#original.length];
+    return this.#written?.has(position) === true ? this.#written.get(position) : position;
   }
 
   #put(index: number, slot: Slot): void {
+    const beyond = index + this.#shifted - this.#original.length;
     if (this.#slots !== null) this.#slots[index] = slot;
-    else {
+    else if (beyond === 0 && this.#appended === null) this.#appended = [slot];
+    else if (beyond >= 0) {
+      this.#appended ??= [];
+      this.#appended[beyond] = slot;
+    } else {
       this.#written ??= new Map();
       this.#written.set(index + this.#shifted, slot);
     }
@@ -211,6 +217,10 @@ export class ArrayDraft extends Draft {
     const value = this.#original.at(slot);
     if (!isObject(value)) return value;
     return this.hasView(value) ? this.child(value, slot) : copyLeaf(this.scope.codec, value);
+  }
+
+  override pendingIn(key: unknown): Pending | null {
+    return this.pending === null ? null : this.pending.inside((key as number) + this.pending.offset);
   }
 
   protected override childAt(key: unknown): object | undefined {
@@ -242,37 +252,35 @@ export class ArrayDraft extends Draft {
     return { draft: this, copy, change, lengthBefore: this.#original.length, nested, same, keeps };
   }
 
-  override collect(changes: DraftChange[], path: readonly unknown[]): void {
+  override collect(changes: Change[], path: readonly unknown[]): void {
     if (this.#slots === null) this.#collectWrites(changes, path);
     else this.#collectSlots(this.#slots, changes, path);
   }
 
-  #collectWrites(changes: DraftChange[], path: readonly unknown[]): void {
+  #collectWrites(changes: Change[], path: readonly unknown[]): void {
     const original = this.#original;
     const shifted = this.#shifted;
     const length = this.#length;
     this.#collectChildren(changes, path);
-    const written: { readonly position: number; readonly slot: Slot }[] = [];
-    let appended = 0;
-    this.#written?.forEach((slot, position) => {
-      if (position < shifted || position >= shifted + length) return;
-      written.push({ position, slot });
-      if (position >= original.length) appended += 1;
-    });
-    if (written.length > 1) written.sort((one, other) => one.position - other.position);
     const remaining = Math.max(0, Math.min(original.length - shifted, length));
-    if (remaining + appended < length) throw new InvalidValue(hasGaps(this.path));
     const members: Member[] = [];
-    for (const { position, slot } of written) {
-      if (typeof slot !== "object") throw new InvalidValue(hasGaps(this.path));
-      const { value } = slot;
+    for (const position of this.#written === null ? NONE : [...this.#written.keys()].sort((one, other) => one - other)) {
+      if (position < shifted || position >= shifted + length) continue;
+      const value = this.#writtenAt(position - shifted);
       const isSame = isObject(value) && (value === this.#children[position] || isSameLeaf(value, original.at(position)));
       if (!isSame && !this.reuseChild(String(position), value, changes, path)) members.push([String(position - shifted), value]);
     }
+    for (let index = remaining; index < length; index += 1) members.push([String(index), this.#writtenAt(index)]);
     this.#addChange(changes, path, { members, length, moves: shifted > 0 && remaining > 0 ? [[0, shifted, remaining]] : NONE });
   }
 
-  #collectSlots(slots: Slot[], changes: DraftChange[], path: readonly unknown[]): void {
+  #writtenAt(index: number): unknown {
+    const slot = this.#slotAt(index);
+    if (typeof slot !== "object") throw new InvalidValue(hasGaps(this.path));
+    return slot.value;
+  }
+
+  #collectSlots(slots: Slot[], changes: Change[], path: readonly unknown[]): void {
     const arrangement = this.#arrange(slots, path);
     this.#kept = arrangement.kept;
     this.#collectChildren(changes, path);
@@ -362,14 +370,14 @@ export class ArrayDraft extends Draft {
   }
 
   /** The changes inside an element come first, so their path has its original index. */
-  #collectChildren(changes: DraftChange[], path: readonly unknown[]): void {
+  #collectChildren(changes: Change[], path: readonly unknown[]): void {
     for (const child of this.changedChildren())
       if (this.isInPlace(child)) child.collect(changes, extended(path, String(child.key)));
   }
 
-  #addChange(changes: DraftChange[], path: readonly unknown[], { members, length, moves }: Edits): void {
+  #addChange(changes: Change[], path: readonly unknown[], { members, length, moves }: Edits): void {
     if (members.length === 0 && moves.length === 0 && length === this.#original.length) return;
-    changes.push({ container: this.base, path, deleted: NONE, members: this.checked(members, path), length, moves });
+    changes.push({ path, deleted: NONE, members: this.checked(members, path), length, moves });
   }
 
   #originOf({ value, from = NOWHERE }: Slot & object, primitives: PrimitiveFinder, expected: number): number {
@@ -400,11 +408,11 @@ function originsOf({ members, length, moves }: Edits): number[] {
 
 /** Finds an original element that equals a primitive. Any one will do, but the one that continues a move gives a smaller entry. */
 class PrimitiveFinder {
-  readonly #original: ArrayOverlay;
+  readonly #original: Elements;
   #misses = 0;
   #indexes: Map<unknown, number> | null = null;
 
-  constructor(original: ArrayOverlay) {
+  constructor(original: Elements) {
     this.#original = original;
   }
 

@@ -27,7 +27,7 @@ export class MapCursor {
   #keysRead = 0;
   /** How many more stored values can be handed out without further checks. */
   #shared = 0;
-  /** The keys that are looked up instead, because the map has an overlay. */
+  /** The keys that are looked up instead, because the map has been edited. */
   #others: Iterator<unknown, unknown> | null = null;
 
   constructor(draft: Draft, wants: "values" | "entries") {
@@ -39,7 +39,7 @@ export class MapCursor {
 
   /** This is kept short, so that V8 inlines it into a query's loop. */
   next(): Step {
-    if (this.#shared === 0 || this.#draft.overlay !== null || !this.#draft.scope.sharesFrozen) return this.#checkedNext();
+    if (this.#shared === 0 || this.#draft.isEdited || !this.#draft.scope.sharesFrozen) return this.#checkedNext();
     this.#shared -= 1;
     this.#position += 1;
     return this.#stored.next();
@@ -48,13 +48,13 @@ export class MapCursor {
   #checkedNext(): Step {
     const draft = this.#draft;
     this.#shared = 0;
-    if (this.#position === 0 && draft.overlay !== null) this.#others ??= draft.keys();
+    if (this.#position === 0 && draft.isEdited) this.#others ??= draft.keys();
     while (this.#others === null) {
       draft.scope.count(draft);
       const position = this.#position++;
       const step = this.#stored.next();
       if (step.done === true) {
-        this.#others = (draft.overlay?.added ?? new Map()).keys();
+        this.#others = draft.addedKeys();
         break;
       }
       if (draft.scope.sharesFrozen && draft.isUnseenFrom(position) && mapsOfImmutables.has(draft.base)) {
@@ -64,7 +64,7 @@ export class MapCursor {
       let key: unknown;
       for (; this.#keysRead <= position; this.#keysRead += 1) key = this.#keys.next().value;
       const value = this.#wantsValues ? step.value : (step.value as unknown[])[1];
-      if (draft.overlay?.deleted?.has(key) !== true) return this.#step(key, draft.valueInScan(value, key, position));
+      if (!draft.hasDeleted(key)) return this.#step(key, draft.valueInScan(value, key, position));
     }
     const key = this.#others.next();
     return key.done === true ? key : this.#step(key.value, draft.get(key.value));

@@ -7,12 +7,11 @@
 import { type Change, NONE } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
-import { unguarded } from "../values/read-only.js";
 import { localized } from "../values/realms.js";
 import { checkedMembers, isPrimitiveMember, type Member } from "../values/round-trip.js";
 import {
+  ABSENT,
   checkShape,
-  hasMember,
   haveOneType,
   isObject,
   type Kind,
@@ -23,14 +22,11 @@ import {
   pathTo,
   withLength,
 } from "../values/values.js";
-import { Overlay, type Overlays } from "./overlay.js";
+import { KeyedList } from "./keyed-list.js";
 import { displacedKeys, isEmpty, isUnrelated, type Patch, SMALL_BYTES, savesSpace, takesAtLeast } from "./patch.js";
+import { keysAfter, memberAfter, type Pending, sizeAfter } from "./pending-tree.js";
 import { addMembers, copyStored } from "./plain-copy.js";
-
-/** A change, and the container that it belongs to. */
-export interface DraftChange extends Change {
-  readonly container: object;
-}
+import type { Placements } from "./stored-tree.js";
 
 export type Purpose = "command" | "query";
 
@@ -39,11 +35,11 @@ export interface Scope {
   readonly codec: MachineCodec;
   readonly purpose: Purpose;
   /** The changes of earlier commands that the state does not have yet. */
-  readonly overlays: Overlays | undefined;
+  readonly pending: Pending | null;
   /** Whether changes may contain moves. */
   readonly mayMove: boolean;
-  /** The members that the function has stored in a container, unless all are primitives, or its copy. Filled by `collect`. */
-  readonly placed: { readonly draft: Draft; readonly members: readonly Member[]; readonly copy?: object }[] | null;
+  /** What the function has stored, apart from primitives. Filled by `collect`. */
+  readonly placements: Placements;
   /** Limits the size of what `collect` copies. */
   readonly meter: Meter | undefined;
   /** Whether a running query gets immutable values without proxies. */
@@ -63,19 +59,49 @@ export interface Scope {
   isAsStored(draft: Draft): boolean;
 }
 
+const READ = 0;
+const REPLACED = 1;
+/** These three mean that an original key has lost its position. A dropped key was added, and then deleted. */
+const DELETED = 2;
+const ADDED = 3;
+const DROPPED = 4;
+
+/** Something that the function has done with a key. The latest one describes the key. */
+class Touch {
+  readonly key: unknown;
+  next: Touch | null = null;
+  kind: typeof READ | typeof REPLACED | typeof DELETED | typeof ADDED | typeof DROPPED;
+  /** The value that was written, or ABSENT. */
+  value: unknown;
+  /** The view of the original member. */
+  readonly child: object | undefined;
+
+  constructor(kind: Touch["kind"], key: unknown, value: unknown, child: object | undefined) {
+    // A Map turns the key -0 into 0.
+    this.key = key === 0 ? 0 : key;
+    this.kind = kind;
+    this.value = value;
+    this.child = child;
+  }
+}
+
 export class Draft {
   readonly kind: Kind;
   readonly base: object;
+  /** The changes of earlier commands to `base`. With them, it is the *original* container. */
+  readonly pending: Pending | null;
   readonly scope: Scope;
   readonly parent: Draft | null;
   /** The original key in the parent. */
   readonly key: unknown;
   /** What the command sees instead of `base`: a proxy or a real copy. */
   readonly view: object;
-  /** Null while the container equals `base`. */
-  overlay: Overlay | null;
-  /** The views of the original members. Scans only list them in order, because indexing them would take longer. */
-  #children: Map<unknown, object> | (object | undefined)[] | null = null;
+  /** Whether the members may differ from those of `base`. */
+  isEdited: boolean;
+  #touches: KeyedList<Touch> | null = null;
+  #growth = 0;
+  /** The views from a scan, by position, because indexing them would take longer. It excludes `#touches`. */
+  #scanned: (object | undefined)[] | null = null;
   /** The keys of that list. A query may keep the draft of a map, whose positions change with later commands. */
   #scannedKeys: unknown[] | null = null;
   /** The children that have changed, or null if nothing has changed in this container or inside it. */
@@ -83,15 +109,15 @@ export class Draft {
   /** What was logged instead of this draft's own changes, because a copy has replaced it. */
   #patch: Patch | null = null;
 
-  constructor(view: object, base: object, scope: Scope, parent: Draft | null, key: unknown) {
+  constructor(view: object, base: object, pending: Pending | null, scope: Scope, parent: Draft | null, key: unknown) {
     this.kind = kindOf(base) ?? "object";
     this.view = view;
     this.base = base;
+    this.pending = pending;
     this.scope = scope;
     this.parent = parent;
     this.key = key;
-    const earlier = scope.overlays?.get(base);
-    this.overlay = earlier instanceof Overlay ? new Overlay(base, earlier) : null;
+    this.isEdited = pending?.isEdited === true;
   }
 
   get path(): string {
@@ -105,60 +131,105 @@ export class Draft {
   /** The size of a map or set. */
   get size(): number {
     this.scope.count(this);
-    return (this.overlay ?? (this.base as Set<unknown>)).size;
+    return sizeAfter(this.base, this.pending) + this.#growth;
   }
 
   has(key: unknown): boolean {
     this.scope.count(this);
-    return this.overlay === null ? hasMember(this.base, key) : this.overlay.has(key);
+    return this.#valueOf(key) !== ABSENT;
   }
 
   get(key: unknown): unknown {
+    const value = this.read(key);
+    return value === ABSENT ? undefined : value;
+  }
+
+  /** Like `get`, but returns ABSENT if an object, map or set lacks the key. */
+  read(key: unknown): unknown {
     this.scope.count(this);
-    const { overlay } = this;
-    if (overlay !== null && !overlay.isUnchanged(key)) return overlay.get(key);
-    const value = overlay === null ? memberOf(this.base, key) : overlay.original(key);
+    const touch = this.isEdited ? this.#touchOf(key) : undefined;
+    if (touch !== undefined && touch.kind !== READ) return touch.value;
+    const value = this.original(key);
     if (!isObject(value)) return value;
     if (this.hasView(value)) return this.child(value, key);
     // Changes inside a leaf, such as a Date, cannot be tracked. The command gets a copy, which replaces the original.
     const copy = copyLeaf(this.scope.codec, value);
-    this.#writable().set(key, copy);
+    this.#write(REPLACED, key, copy, undefined);
     return copy;
   }
 
   set(key: unknown, value: unknown): void {
     this.scope.count(this);
-    if (isObject(value) && this.childAt(key) === value && this.overlay?.isUnchanged(key) !== false) return;
+    const touch = this.#touchOf(key);
+    if (touch?.kind === READ && touch.child === value) return;
     this.scope.checkWrite(this);
-    this.#writable().set(key, value);
+    if (touch?.kind === REPLACED || touch?.kind === ADDED) touch.value = value;
+    else if (touch === undefined ? this.original(key) !== ABSENT : touch.kind === READ) this.#write(REPLACED, key, value, touch);
+    else {
+      this.#write(ADDED, key, value, touch);
+      this.#growth += 1;
+    }
   }
 
   delete(key: unknown): boolean {
     this.scope.count(this);
     this.scope.checkWrite(this);
-    return this.#writable().delete(key);
+    if (this.#valueOf(key) === ABSENT) return false;
+    const touch = this.#touchOf(key);
+    if (touch?.kind !== ADDED) this.#write(DELETED, key, ABSENT, touch);
+    if (touch !== undefined) [touch.kind, touch.value] = [DROPPED, ABSENT];
+    this.#growth -= 1;
+    return true;
   }
 
   /** Like the iterator of a Map, this sees the changes that are made while it runs. */
   *keys(): Generator<unknown, undefined> {
     this.scope.count(this);
-    this.overlay ??= new Overlay(this.base);
-    for (const key of this.overlay.keys()) {
+    for (const key of keysAfter(this.base, this.pending)) {
       this.scope.checkScan();
-      yield key;
+      if (!this.hasDeleted(key)) yield key;
+    }
+    yield* this.addedKeys();
+  }
+
+  /** Whether the function has deleted an original key, even if it has then set it again. */
+  hasDeleted(key: unknown): boolean {
+    return this.isEdited && (this.#touchOf(key)?.kind ?? READ) >= DELETED;
+  }
+
+  /** The keys that follow the original ones. */
+  *addedKeys(): Generator<unknown, undefined> {
+    for (let touch = this.#touches?.first ?? null; touch !== null; touch = touch.next) {
+      this.scope.checkScan();
+      if (touch.kind === ADDED) yield touch.key;
     }
   }
 
-  /** The keys of an object or array, unless it may have changed. */
+  /** The keys of an object or array, unless they may have changed. */
   unchangedKeys(): string[] | null {
-    const keys = this.overlay === null && this.changed === null ? Object.keys(unguarded(this.base)) : null;
+    const keys = this.isEdited ? null : (keysAfter(this.base, null) as string[]);
     this.scope.count(this, keys?.length);
     return keys;
   }
 
   /** The value of a key as it is stored, without a view or a copy. */
   peek(key: unknown): unknown {
-    return this.overlay === null ? memberOf(this.base, key) : this.overlay.get(key);
+    return this.#valueOf(key);
+  }
+
+  /** The value of a key before this call, or ABSENT. */
+  original(key: unknown): unknown {
+    return memberAfter(this.kind, this.base, this.pending, key);
+  }
+
+  /** The changes of earlier commands inside an original member. */
+  pendingIn(key: unknown): Pending | null {
+    return this.pending === null ? null : this.pending.inside(key);
+  }
+
+  #valueOf(key: unknown): unknown {
+    const touch = this.isEdited ? this.#touchOf(key) : undefined;
+    return touch === undefined || touch.kind === READ ? this.original(key) : touch.value;
   }
 
   copyIfUnchanged(meter?: Meter): unknown {
@@ -189,19 +260,18 @@ export class Draft {
 
   /** Whether a scan can hand out the stored values from this position on, provided that they are immutable. */
   isUnseenFrom(position: number): boolean {
-    const children = this.#children;
-    return this.overlay === null && (children === null || (Array.isArray(children) && children.length <= position));
+    return !this.isEdited && this.#touches === null && (this.#scanned?.length ?? 0) <= position;
   }
 
   /** Like `get`, for the value at a position of a map, but several times faster. */
   valueInScan(value: unknown, key: unknown, position: number): unknown {
-    if (this.overlay !== null) return this.get(key);
+    if (this.isEdited) return this.get(key);
     if (!isObject(value)) return value;
     if (!this.hasView(value)) return this.get(key);
-    this.#children ??= [];
-    const scanned = this.#children;
-    if (!Array.isArray(scanned)) return this.child(value, key);
+    if (this.#touches !== null) return this.child(value, key);
+    this.#scanned ??= [];
     this.#scannedKeys ??= [];
+    const scanned = this.#scanned;
     const known = position < scanned.length ? scanned[position] : undefined;
     if (known !== undefined) return this.#scannedKeys[position] === key ? this.scope.handOut(known) : this.child(value, key);
     const view = this.scope.view(value, this, key);
@@ -212,26 +282,34 @@ export class Draft {
   }
 
   protected childAt(key: unknown): object | undefined {
-    if (Array.isArray(this.#children)) {
-      const children = new Map<unknown, object>();
-      for (const [position, view] of this.#children.entries())
-        if (view !== undefined) children.set(this.#scannedKeys?.[position], view);
-      this.#children = children;
-    }
-    return this.#children?.get(key);
+    return this.#touchOf(key)?.child;
   }
 
-  /** Call `childAt` first. */
   protected keepChild(key: unknown, view: object): void {
-    this.#children ??= new Map();
-    (this.#children as Map<unknown, object>).set(key, view);
+    this.#add(new Touch(READ, key, ABSENT, view));
+  }
+
+  #touchOf(key: unknown): Touch | undefined {
+    if (this.#scanned !== null) this.#indexScanned(this.#scanned);
+    return this.#touches?.find(key);
+  }
+
+  #indexScanned(views: readonly (object | undefined)[]): void {
+    this.#scanned = null;
+    for (const [position, view] of views.entries()) if (view !== undefined) this.keepChild(this.#scannedKeys?.[position], view);
+  }
+
+  #add(touch: Touch): void {
+    if (this.#scanned !== null) this.#indexScanned(this.#scanned);
+    this.#touches ??= new KeyedList();
+    this.#touches.add(touch);
   }
 
   /** The caller has counted the access. */
-  #writable(): Overlay {
+  #write(kind: Touch["kind"], key: unknown, value: unknown, previous: Touch | undefined): void {
     this.#noteChange();
-    this.overlay ??= new Overlay(this.base);
-    return this.overlay;
+    this.isEdited = true;
+    this.#add(new Touch(kind, key, value, previous?.child));
   }
 
   markChanged(): void {
@@ -260,7 +338,7 @@ export class Draft {
   }
 
   protected isInPlace(child: Draft): boolean {
-    return this.overlay?.isUnchanged(child.key) !== false;
+    return !this.isEdited || (this.#touchOf(child.key)?.kind ?? READ) === READ;
   }
 
   /** The keys of an array are strings in paths. */
@@ -269,7 +347,7 @@ export class Draft {
   }
 
   /** Adds the changes that turn a child into the value that the function has put in its place. Returns false if it is not a copy. */
-  protected reuseChild(key: unknown, value: unknown, changes: DraftChange[], path: readonly unknown[]): boolean {
+  protected reuseChild(key: unknown, value: unknown, changes: Change[], path: readonly unknown[]): boolean {
     if (this.childAt(key) === undefined) return false;
     // The leader learns from the change to an array that it has become long, and must allow moves.
     const isRequired = Array.isArray(value) && this.scope.mayMove;
@@ -292,16 +370,14 @@ export class Draft {
 
   /** Compares a copy with the container as it was before this command. `contents` is the copy as data of this realm. */
   protected patchFor(copy: object, contents: object, path: readonly unknown[]): Patch | null {
-    const earlier = this.scope.overlays?.get(this.base) as Overlay | undefined;
-    if (isUnrelated(contents, this.base, earlier)) return null;
+    if (isUnrelated(contents, this)) return null;
     checkShape(contents, () => this.path);
-    const original = earlier ?? new Overlay(unguarded(this.base));
     const keys = keysIn(contents);
-    const listed = this.kind === "object" ? original.allKeys() : null;
+    const listed = this.kind === "object" ? [...keysAfter(this.base, this.pending)] : null;
     // Dropping most of a large container must not take the time to list what is deleted.
-    const dropped = (listed?.length ?? original.size) - keys.length;
+    const dropped = (listed?.length ?? sizeAfter(this.base, this.pending)) - keys.length;
     if (dropped > 0 && !takesAtLeast(this, contents, 2 * dropped)) return null;
-    const deleted = displacedKeys(this.kind, listed ?? original.allKeys(), keys);
+    const deleted = displacedKeys(this.kind, listed ?? keysAfter(this.base, this.pending), keys);
     const displaced = deleted.length === 0 ? null : new Set(deleted);
     const members: Member[] = [];
     const nested: Patch[] = [];
@@ -309,11 +385,12 @@ export class Draft {
     const kept = new Set<object>();
     for (const key of keys) {
       const value = memberOf(contents, key);
-      if (displaced?.has(key) === true || !original.has(key)) members.push([key, value]);
+      const original = this.original(key);
+      if (displaced?.has(key) === true || original === ABSENT) members.push([key, value]);
       else if (isObject(value) && value === this.childAt(key)) {
         kept.add(value);
         same.push(key, value);
-      } else if (isObject(value) ? isSameLeaf(value, original.get(key)) : Object.is(value, original.get(key))) {
+      } else if (isObject(value) ? isSameLeaf(value, original) : Object.is(value, original)) {
         same.push(key);
         if (this.kind !== "set") same.push(value);
       } else {
@@ -327,41 +404,37 @@ export class Draft {
   }
 
   /** Like `collect`, for the patch of a child. */
-  protected collectPatch(patch: Patch, changes: DraftChange[]): void {
+  protected collectPatch(patch: Patch, changes: Change[]): void {
     const { draft, copy, change } = patch;
     const { path, deleted, members, length, moves } = change;
     draft.#patch = patch;
-    this.scope.placed?.push({ draft, members: NONE, copy });
+    this.scope.placements.addCopy(draft, copy);
     for (const child of draft.changedChildren())
       if (patch.keeps(child)) child.collect(changes, extended(path, draft.#keyOf(child)));
     for (const each of patch.nested) draft.collectPatch(each, changes);
-    if (!isEmpty(patch))
-      changes.push({ container: draft.base, path, deleted, members: draft.checked(members, path), length, moves });
+    if (!isEmpty(patch)) changes.push({ path, deleted, members: draft.checked(members, path), length, moves });
   }
 
   /** Adds the changes to this container and those inside it, without changing the state. Throws InvalidValue. */
-  collect(changes: DraftChange[], path: readonly unknown[]): void {
-    const { overlay } = this;
+  collect(changes: Change[], path: readonly unknown[]): void {
     for (const child of this.changedChildren()) if (this.isInPlace(child)) child.collect(changes, extended(path, child.key));
-    if (overlay === null) return;
-    const { replaced, added, deleted } = overlay;
-    if ((replaced ?? added ?? deleted) === undefined) return;
-    const changed: Member[] = [];
-    replaced?.forEach((value, key) => {
-      if (!isObject(value) || !(isSameLeaf(value, overlay.original(key)) || this.reuseChild(key, value, changes, path)))
-        changed.push([key, value]);
-    });
-    added?.forEach((value, key) => void changed.push([key, value]));
-    if (changed.length === 0 && deleted === undefined) return;
-    const members = this.checked(changed, path);
-    changes.push({
-      container: this.base,
-      path,
-      deleted: deleted === undefined ? NONE : [...deleted],
-      members,
-      length: 0,
-      moves: NONE,
-    });
+    if (!this.isEdited) return;
+    const first = this.#touches?.first ?? null;
+    const members: Member[] = [];
+    let deleted: unknown[] | null = null;
+    for (let touch = first; touch !== null; touch = touch.next) {
+      const { kind, key, value } = touch;
+      if (kind === DELETED) {
+        deleted ??= [];
+        deleted.push(key);
+      }
+      if (kind !== REPLACED) continue;
+      if (!isObject(value) || !(isSameLeaf(value, this.original(key)) || this.reuseChild(key, value, changes, path)))
+        members.push([key, value]);
+    }
+    for (let touch = first; touch !== null; touch = touch.next) if (touch.kind === ADDED) members.push([touch.key, touch.value]);
+    if (members.length === 0 && deleted === null) return;
+    changes.push({ path, deleted: deleted ?? NONE, members: this.checked(members, path), length: 0, moves: NONE });
   }
 
   /** A copy, because checking a value can change further children. */
@@ -371,8 +444,9 @@ export class Draft {
 
   protected checked(members: readonly Member[], path: readonly unknown[]): readonly Member[] {
     if (this.scope.codec === defaultCodec && members.every(isPrimitiveMember)) return members;
-    this.scope.placed?.push({ draft: this, members });
-    return checkedMembers(this.scope.codec, this.kind, members, () => this.path, path.length, this.scope.meter);
+    const { codec, meter, placements } = this.scope;
+    placements.addMembers(this, members);
+    return checkedMembers(codec, this.kind, members, () => this.path, path.length, meter, placements);
   }
 }
 

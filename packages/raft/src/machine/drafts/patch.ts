@@ -7,9 +7,8 @@
  */
 import { type Change, NONE } from "../values/change.js";
 import { writeChanges } from "../values/json-writer.js";
-import { arrayIndex, isObject, isOwnInLoop, type Kind, kindOf, MAX_DEPTH } from "../values/values.js";
+import { ABSENT, arrayIndex, isObject, isOwnInLoop, type Kind, kindOf, MAX_DEPTH } from "../values/values.js";
 import type { Draft } from "./draft.js";
-import type { Overlay } from "./overlay.js";
 
 export interface Patch {
   /** The replaced container. */
@@ -39,7 +38,7 @@ const MEMBER_BYTES = 2;
 const INDEX_BYTES = 3;
 
 /** A quick test that spares most new values the comparison: a few short fields in common, such as an ID, cannot pay for a change. */
-export function isUnrelated(contents: object, base: object, earlier: Overlay | undefined): boolean {
+export function isUnrelated(contents: object, draft: Draft): boolean {
   let common = 0;
   let hasDifference = false;
   const isEvidence = (key: unknown, value: unknown, old: unknown): boolean => {
@@ -50,14 +49,10 @@ export function isUnrelated(contents: object, base: object, earlier: Overlay | u
   };
   // Each kind has its own loop, which is several times faster than one over `keysIn` and `memberOf`.
   if (contents instanceof Set) {
-    for (const key of contents) if (isEvidence(key, true, (earlier ?? (base as Set<unknown>)).has(key))) return false;
+    for (const key of contents) if (isEvidence(key, true, draft.original(key) !== ABSENT)) return false;
   } else if (contents instanceof Map) {
-    for (const [key, value] of contents)
-      if (isEvidence(key, value, (earlier ?? (base as Map<unknown, unknown>)).get(key))) return false;
-  } else
-    for (const key in contents)
-      if (isEvidence(key, contents[key as keyof object], earlier === undefined ? base[key as keyof object] : earlier.get(key)))
-        return false;
+    for (const [key, value] of contents) if (isEvidence(key, value, draft.original(key))) return false;
+  } else for (const key in contents) if (isEvidence(key, contents[key as keyof object], draft.original(key))) return false;
   return hasDifference;
 }
 
@@ -123,8 +118,8 @@ function primitiveBytes(value: unknown): number {
  * The keys that must be deleted to turn one list of keys into another. A change keeps keys in place and appends new ones, so this
  * includes the keys that have moved, which are then set again.
  */
-export function displacedKeys(kind: Kind, before: readonly unknown[], after: readonly unknown[]): unknown[] {
-  // An object sorts its integer keys, wherever they were added. They come first in `after`, but an overlay lists new ones last.
+export function displacedKeys(kind: Kind, before: Iterable<unknown>, after: readonly unknown[]): unknown[] {
+  // An object sorts its integer keys, wherever they were added. They come first in `after`, but a draft lists new ones last.
   const isSorted = (key: unknown): boolean => kind === "object" && arrayIndex(key) >= 0;
   let inPlace = 0;
   while (inPlace < after.length && isSorted(after[inPlace])) inPlace += 1;

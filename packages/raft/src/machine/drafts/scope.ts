@@ -2,24 +2,25 @@
 import { types } from "node:util";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { emptyLike } from "../values/capture.js";
-import { NONE } from "../values/change.js";
+import { type Change, NONE } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes, copyLeaf, isSameLeaf } from "../values/leaves.js";
 import { mapsOfImmutables } from "../values/read-only.js";
 import { put } from "../values/state-tree.js";
 import { entriesOf, keysOf, kindOf, type Meter, pathTo } from "../values/values.js";
 import { saveBuiltIns } from "./built-ins.js";
-import type { Draft, DraftChange, Purpose } from "./draft.js";
+import type { Draft, Purpose } from "./draft.js";
 import { areUnchanged, type Copies, frozenOrCopy } from "./frozen.js";
 import { checkInheritedKeys } from "./inherited-keys.js";
-import type { Overlays } from "./overlay.js";
-import { createDraft, draftOfView, proxyOf, type ViewScope } from "./views.js";
+import type { Pending } from "./pending-tree.js";
+import { Placements } from "./stored-tree.js";
+import { createDraft, draftOfView, pendingOf, proxyOf, type ViewScope } from "./views.js";
 import { writeBack } from "./write-back.js";
 
 export interface DraftOptions {
   readonly codec: MachineCodec;
   readonly purpose: Purpose;
-  readonly overlays?: Overlays;
+  readonly pending?: Pending | null;
   readonly mayMove?: boolean;
   readonly meter?: Meter;
   readonly stopwatch?: Stopwatch | undefined;
@@ -36,9 +37,8 @@ export class DraftScope implements ViewScope {
   readonly root: object;
   readonly codec: MachineCodec;
   readonly purpose: Purpose;
-  readonly overlays: Overlays | undefined;
+  readonly pending: Pending | null;
   readonly mayMove: boolean;
-  readonly placed: ViewScope["placed"];
   readonly meter: Meter | undefined;
   /** The error of an operation that the state does not support. */
   failure: Error | null = null;
@@ -52,6 +52,7 @@ export class DraftScope implements ViewScope {
   /** The containers of the state that the function gets as real copies, with everything in them. */
   readonly #copied: ReadonlySet<object> | null;
   readonly #watchedKeys: ReadonlySet<PropertyKey> | undefined;
+  #placements: Placements | null = null;
   #hasMissedKey = false;
   #inheritedReads: Map<Draft, Set<string>> | null = null;
   /** For each copy that a query has received, a function that returns its path if it has changed. */
@@ -71,10 +72,9 @@ export class DraftScope implements ViewScope {
   constructor(root: object, options: DraftOptions, copied: ReadonlySet<object> | null) {
     this.codec = options.codec;
     this.purpose = options.purpose;
-    this.overlays = options.overlays?.size === 0 ? undefined : options.overlays;
+    this.pending = options.pending ?? null;
     this.mayMove = options.mayMove ?? false;
     this.meter = options.meter;
-    this.placed = options.purpose === "command" ? [] : null;
     this.#stopwatch = options.stopwatch;
     this.#proxiedReads = options.proxiedReads ?? Number.POSITIVE_INFINITY;
     this.#watchedKeys = options.watchedKeys;
@@ -89,6 +89,11 @@ export class DraftScope implements ViewScope {
     return this.#state;
   }
 
+  get placements(): Placements {
+    this.#placements ??= new Placements(this);
+    return this.#placements;
+  }
+
   view(base: object, parent: Draft | null, key: unknown): object {
     const real = this.purpose === "query" ? this.#withoutDraft(base, parent, key) : undefined;
     if (real !== undefined) {
@@ -99,7 +104,7 @@ export class DraftScope implements ViewScope {
       return proxyOf(base, this, parent, key);
     this.exposeBuiltIns();
     const copy = emptyLike(base);
-    const draft = createDraft(copy, base, this, parent, key);
+    const draft = createDraft(copy, base, pendingOf(this, parent, key), this, parent, key);
     // This comes first, so that the members become copies too.
     this.#copies.set(copy, draft);
     for (const each of draft.keys()) put(copy, each, draft.get(each));
@@ -211,7 +216,7 @@ export class DraftScope implements ViewScope {
   }
 
   isAsStored(draft: Draft): boolean {
-    return !draft.isChanged && this.overlays === undefined && this.#copies === null;
+    return !draft.isChanged && draft.pending === null && this.#copies === null;
   }
 
   needsCopy(draft: Draft): never {
@@ -220,12 +225,17 @@ export class DraftScope implements ViewScope {
   }
 
   /** Returns the changes, without changing the state. Throws InvalidValue. */
-  changes(): DraftChange[] {
+  changes(): Change[] {
     if (this.#copies !== null) for (const draft of this.#copies.values()) writeBack(draft);
     if (this.#inheritedReads !== null) checkInheritedKeys(this.#inheritedReads);
-    const changes: DraftChange[] = [];
+    const changes: Change[] = [];
     this.draftOf(this.state)?.collect(changes, []);
     return changes;
+  }
+
+  /** Throws InvalidValue unless the state remains a tree of ordinary containers. Call this after `changes`. */
+  checkPlaced(): void {
+    this.#placements?.check();
   }
 }
 

@@ -1,9 +1,23 @@
 /** Checks what a command or migration has stored in the state: a tree of containers that their lists of members describe fully. */
 
+import { NONE } from "../values/change.js";
+import type { Inspector } from "../values/copier.js";
 import { localized } from "../values/realms.js";
-import { checkDepth, checkShape, InvalidValue, isObject, type Kind, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
-import type { Draft } from "./draft.js";
-import type { DraftScope } from "./scope.js";
+import type { Member } from "../values/round-trip.js";
+import {
+  checkDepth,
+  checkShape,
+  hasOnlyFields,
+  InvalidValue,
+  isObject,
+  type Kind,
+  keysIn,
+  keysOf,
+  kindOf,
+  memberOf,
+  pathTo,
+} from "../values/values.js";
+import type { Draft, Scope } from "./draft.js";
 
 /** Visiting this many containers takes a few milliseconds. */
 const CONTAINERS_PER_STEP = 4096;
@@ -112,21 +126,71 @@ export function* checkState(
   return tree.shared === null ? tree.containers : yield* checkState(root, name, tree.shared);
 }
 
-/** Like `checkState`, for what a command has stored. Call this after `drafts.changes()`. */
-export function checkPlaced(drafts: DraftScope, known: StoredTree["shared"] = null): void {
-  if (drafts.placed === null || drafts.placed.length === 0) return;
-  const tree = new StoredTree(known);
-  const visit = (container: object, path: () => string): boolean => {
-    const draft = drafts.draftOf(container);
-    if (draft === undefined) checkShape(localized(container), path);
-    else if (!draft.isPatched && isInState(draft)) throw sharedError(draft.path, path());
-    return tree.add(container, path);
-  };
-  for (const { draft, copy } of drafts.placed) if (copy !== undefined) tree.add(copy, () => draft.path);
-  for (const { draft, members } of drafts.placed)
-    for (const member of members)
-      if (isObject(member[1])) finished(walk(member[1], () => pathTo(draft.path, draft.kind, member[0]), visit));
-  if (tree.shared !== null) checkPlaced(drafts, tree.shared);
+/**
+ * Like `checkState`, for what a command has stored. It sees the containers while they are copied, which suffices to accept nearly every
+ * command. Only if it has a doubt does it walk them again, with their paths.
+ */
+export class Placements implements Inspector {
+  readonly #scope: Scope;
+  /** The members that the function has stored in a container, or the copy with which it has replaced that. */
+  readonly #placed: { readonly draft: Draft; readonly members: readonly Member[]; readonly copy?: object }[] = [];
+  readonly #seen: object[] = [];
+  /** The drafts among those. */
+  #moved: Draft[] | null = null;
+  #hasDoubt = false;
+
+  constructor(scope: Scope) {
+    this.#scope = scope;
+  }
+
+  addMembers(draft: Draft, members: readonly Member[]): void {
+    this.#placed.push({ draft, members });
+  }
+
+  addCopy(draft: Draft, copy: object): void {
+    this.#placed.push({ draft, members: NONE, copy });
+    this.#seen.push(copy);
+  }
+
+  see(container: object, keys?: readonly PropertyKey[]): void {
+    this.#seen.push(container);
+    const draft = this.#scope.draftOf(container);
+    if (draft !== undefined) {
+      this.#moved ??= [];
+      this.#moved.push(draft);
+    } else if (keys !== undefined) this.#hasDoubt ||= !hasOnlyFields(container, keys);
+    else if (!Array.isArray(container)) this.#hasDoubt ||= keysOf(container).length > 0;
+  }
+
+  miss(): void {
+    this.#hasDoubt = true;
+  }
+
+  /** Throws InvalidValue. Call this after the changes have been collected. */
+  check(): void {
+    const seen = this.#seen;
+    const hasRepeats = seen.length > 1 && new Set(seen).size < seen.length;
+    if (this.#hasDoubt || hasRepeats || this.#moved?.some(isStillStored) === true) this.#walk(null);
+  }
+
+  #walk(known: StoredTree["shared"]): void {
+    const tree = new StoredTree(known);
+    const visit = (container: object, path: () => string): boolean => {
+      const draft = this.#scope.draftOf(container);
+      if (draft === undefined) checkShape(localized(container), path);
+      else if (isStillStored(draft)) throw sharedError(draft.path, path());
+      return tree.add(container, path);
+    };
+    for (const { draft, copy } of this.#placed) if (copy !== undefined) tree.add(copy, () => draft.path);
+    for (const { draft, members } of this.#placed)
+      for (const member of members)
+        if (isObject(member[1])) finished(walk(member[1], () => pathTo(draft.path, draft.kind, member[0]), visit));
+    if (tree.shared !== null) this.#walk(tree.shared);
+  }
+}
+
+function isStillStored(draft: Draft): boolean {
+  return !draft.isPatched && isInState(draft);
 }
 
 /** Runs sliced work without pauses. */

@@ -2,12 +2,13 @@
 
 import { shown } from "../../runtime/api/given-options.js";
 import { siteOfCaller } from "../values/caller.js";
-import { arrayIndex, InvalidValue, isObject, kindOf } from "../values/values.js";
+import { ABSENT, arrayIndex, InvalidValue, isObject, kindOf } from "../values/values.js";
 import { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS } from "./array-methods.js";
 import { cursor, MapCursor } from "./cursor.js";
 import { Draft, type Scope } from "./draft.js";
 import { inherited, readOnly } from "./inherited.js";
+import type { Pending } from "./pending-tree.js";
 import { contents, DRAFT, draftBehind, INSPECT, targetFor } from "./targets.js";
 
 export interface ViewScope extends Scope {
@@ -38,8 +39,22 @@ export function proxyOf(base: object, scope: ViewScope, parent: Draft | null, ke
   return new Class(targetFor(prototype), base, scope, parent, key).view;
 }
 
-export function createDraft(view: object, base: object, scope: Scope, parent: Draft | null, key: unknown): Draft {
-  return new (Array.isArray(base) ? ArrayDraft : Draft)(view, base, scope, parent, key);
+export function createDraft(
+  view: object,
+  base: object,
+  pending: Pending | null,
+  scope: Scope,
+  parent: Draft | null,
+  key: unknown,
+): Draft {
+  return Array.isArray(base)
+    ? new ArrayDraft(view, base, pending, scope, parent, key)
+    : new Draft(view, base, pending, scope, parent, key);
+}
+
+/** The changes of earlier commands to a member of a draft, or to the root. */
+export function pendingOf(scope: Scope, parent: Draft | null, key: unknown): Pending | null {
+  return parent === null ? scope.pending : parent.pendingIn(key);
 }
 
 export function draftOfView(value: unknown): Draft | undefined {
@@ -52,6 +67,7 @@ class Handler implements ProxyHandler<object> {
   protected readonly scope: ViewScope;
   /** The container, until its draft is needed. A scan that only reads primitives creates no drafts, which halves its time. */
   protected subject: object | Draft;
+  protected readonly pending: Pending | null;
   readonly #parent: Draft | null;
   readonly #key: unknown;
 
@@ -59,13 +75,14 @@ class Handler implements ProxyHandler<object> {
     this.view = new Proxy(target, this);
     this.scope = scope;
     this.subject = base;
+    this.pending = pendingOf(scope, parent, key);
     this.#parent = parent;
     this.#key = key;
   }
 
   get draft(): Draft {
     if (!(this.subject instanceof Draft))
-      this.subject = createDraft(this.view, this.subject, this.scope, this.#parent, this.#key);
+      this.subject = createDraft(this.view, this.subject, this.pending, this.scope, this.#parent, this.#key);
     return this.subject as Draft;
   }
 
@@ -117,15 +134,20 @@ class Handler implements ProxyHandler<object> {
 class ObjectHandler extends Handler {
   get(base: object, key: PropertyKey): unknown {
     const { subject, scope } = this;
-    if (key !== DRAFT && !(subject instanceof Draft) && scope.overlays?.has(subject) !== true) {
+    if (key !== DRAFT && !(subject instanceof Draft) && this.pending?.isEdited !== true) {
       scope.count(this);
       const value = (subject as Record<PropertyKey, unknown>)[key];
       if (typeof value === "string" || typeof value === "number" || typeof value === "boolean") return value;
     }
     const { draft } = this;
     if (key === DRAFT) return draft;
-    if (draft.has(key)) return draft.get(key);
-    scope.readAbsent(key);
+    const value = draft.read(key);
+    if (value !== ABSENT) return value;
+    return this.absent(base, key);
+  }
+
+  protected absent(base: object, key: PropertyKey): unknown {
+    this.scope.readAbsent(key);
     return this.inherited(Reflect.getPrototypeOf(base), key);
   }
 
@@ -179,7 +201,10 @@ class ArrayHandler extends ObjectHandler {
     if (key === "length") return draft.length;
     const index = arrayIndex(key);
     if (index >= 0) return draft.at(index);
-    return ARRAY_STAND_INS.get(key) ?? super.get(base, key);
+    const method = ARRAY_STAND_INS.get(key);
+    if (method !== undefined) return method;
+    this.scope.count(draft);
+    return this.absent(base, key);
   }
 
   protected override assign(key: PropertyKey, value: unknown): void {

@@ -5,20 +5,30 @@
  * have the same outcomes and error messages as in every release.
  */
 import { types } from "node:util";
-import { copyTree, isObject, keysOf, kindOf, MAX_DEPTH, type Meter, setOwn, withLength } from "./values.js";
+import { copyTree, hasOnlyElements, isObject, keysOf, kindOf, MAX_DEPTH, type Meter, setOwn, withLength } from "./values.js";
 
 /** Beyond this many values, characters and bytes, the encoding might exceed the maximum length of a string. */
 const MAX_SIZE = 2 ** 23;
 /** The codec reads these properties of bytes, so bytes that override one are unusual. */
 const BYTE_PROPERTIES = ["valueOf", "length", "buffer", "byteOffset", "byteLength"];
 
+/** Lets the pass that copies a command's values also check that they form a tree (drafts/stored-tree.ts). */
+export interface Inspector {
+  /** Called for each container. `keys` are those of an object. */
+  see(container: object, keys?: readonly PropertyKey[]): void;
+  /** Called if some containers were copied without being seen. */
+  miss(): void;
+}
+
 export class Copier {
   readonly #path: () => string;
   readonly #meter: Meter | undefined;
+  readonly #inspector: Inspector | undefined;
   #isUnusual = "toJSON" in Array.prototype;
   #size = 0;
 
-  constructor(path: () => string, meter?: Meter) {
+  constructor(path: () => string, meter?: Meter, inspector?: Inspector) {
+    this.#inspector = inspector;
     this.#path = path;
     this.#meter = meter;
   }
@@ -50,8 +60,9 @@ export class Copier {
     if (Array.isArray(value)) return prototype === Array.prototype ? this.#copyArray(value, depth) : null;
     if (prototype === Object.prototype) return this.#fill({}, value, depth);
     if (prototype === null) return this.#fill(Object.create(null) as object, value, depth);
+    if (prototype !== Map.prototype && prototype !== Set.prototype) return this.#copyLeaf(value, prototype);
+    this.#inspector?.see(value);
     if (prototype === Set.prototype) return new Set(Array.from(value as Set<unknown>, (key) => this.#copyKey(key, depth)));
-    if (prototype !== Map.prototype) return this.#copyLeaf(value, prototype);
     return new Map(
       Array.from(value as Map<unknown, unknown>, ([key, member]) => [this.#copyKey(key, depth), this.copy(member, depth)]),
     );
@@ -64,16 +75,17 @@ export class Copier {
 
   #copyArray(array: readonly unknown[], depth: number): object | null {
     const { length } = array;
-    const keys = keysOf(array);
-    // Indexes come first among the keys, so this rules out both holes and other properties.
-    if (keys.length !== length || (length > 0 && keys[length - 1] !== String(length - 1))) return null;
+    if (!hasOnlyElements(array)) return null;
+    this.#inspector?.see(array);
     const copy = withLength(length);
     for (let index = 0; index < length; index += 1) copy[index] = this.copy(array[index], depth);
     return copy;
   }
 
   #fill(copy: object, object: object, depth: number): object {
-    for (const key of keysOf(object))
+    const keys = keysOf(object);
+    this.#inspector?.see(object, keys);
+    for (const key of keys)
       setOwn(copy, this.copy(key, depth) as PropertyKey, this.copy((object as Record<PropertyKey, unknown>)[key], depth));
     return copy;
   }

@@ -5,7 +5,7 @@
  */
 import { shown } from "../../runtime/api/given-options.js";
 import { defaultCodec, type MachineCodec } from "./codec.js";
-import { Copier, isPrimitive } from "./copier.js";
+import { Copier, type Inspector, isPrimitive } from "./copier.js";
 import { writeJson } from "./json-writer.js";
 import {
   arrayIndex,
@@ -56,15 +56,20 @@ export function checkedMembers(
   path: () => string,
   depth: number,
   meter?: Meter,
+  inspector?: Inspector,
 ): readonly Member[] {
-  if (codec !== defaultCodec || !members.every((member) => isPrimitive(member[0])))
+  const hasUsualKeys = codec === defaultCodec && members.every((member) => isPrimitive(member[0]));
+  if (hasUsualKeys && members.every((member) => isPrimitive(member[1]))) return members;
+  if (!hasUsualKeys || kind === "set") {
+    inspector?.miss();
     return roundTripMembers(codec, kind, members, path, depth, meter);
-  if (members.every((member) => isPrimitive(member[1]))) return members;
-  if (kind === "set") return roundTripMembers(codec, kind, members, path, depth, meter);
-  const copier = new Copier(path, meter);
+  }
+  const copier = new Copier(path, meter, inspector);
   const ordered = kind === "map" ? members : inKeyOrder(members);
   const copies = ordered.map((member): Member => [member[0], copier.copy(member[1], depth + 1)]);
-  return copier.isPreserved ? copies : roundTripMembers(codec, kind, copies, path, depth);
+  if (copier.isPreserved) return copies;
+  inspector?.miss();
+  return roundTripMembers(codec, kind, copies, path, depth);
 }
 
 /** Like `checkedMembers`, for a slice of a capture, whose members are copies already. */

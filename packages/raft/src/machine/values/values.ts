@@ -2,6 +2,7 @@
  * The values that a defined machine works with. Plain objects, arrays, maps and sets are containers, whose changes are tracked.
  * Everything else is a leaf, which only the codec understands.
  */
+import { isDeepStrictEqual, types } from "node:util";
 import { shown } from "../../runtime/api/given-options.js";
 import { localized } from "./realms.js";
 
@@ -11,6 +12,8 @@ export type Kind = "object" | "array" | "map" | "set";
 export const MAX_DEPTH = 100;
 /** Encoding more holes takes long, only to find out that they cannot be stored. */
 const MAX_ENCODED_HOLES = 4096;
+/** Listing the keys of a longer array, which creates a string for each index, is slower than comparing it. */
+const MAX_LISTED_INDEXES = 128;
 const CODE_OF_ZERO = 48;
 
 /** A value that cannot be replicated. The message says where it is. */
@@ -84,6 +87,11 @@ export function copyTree(
   const copy = (member: unknown): unknown => copyTree(member, path, depth + 1, copyOther, meter);
   if (kind === "set") return new Set(Array.from(value as Set<unknown>, copy));
   if (kind === "map") return new Map(Array.from(value as Map<unknown, unknown>, ([key, member]) => [copy(key), copy(member)]));
+  if (Array.isArray(value) && hasOnlyElements(value)) {
+    const elements = withLength(value.length);
+    for (let index = 0; index < elements.length; index += 1) elements[index] = copy(value[index]);
+    return elements;
+  }
   const source = value as Record<PropertyKey, unknown>;
   // Copy every own key, even one that the codec will drop, so that the round trip check can report it.
   const keys = keysOf(source);
@@ -113,6 +121,19 @@ export function keysOf(value: object): readonly PropertyKey[] {
   const symbols = Object.getOwnPropertySymbols(value);
   if (symbols.length === 0) return Object.keys(value);
   return [...Object.keys(value), ...symbols.filter((key) => Object.prototype.propertyIsEnumerable.call(value, key))];
+}
+
+/** Whether an array has neither holes nor other enumerable properties. */
+export function hasOnlyElements(array: readonly unknown[]): boolean {
+  const { length } = array;
+  if (length > MAX_LISTED_INDEXES && !types.isProxy(array)) {
+    for (let index = 0; index < length; index += 1) if (array[index] === undefined && !(index in array)) return false;
+    // The elements are identical, so only other properties can differ.
+    if (isDeepStrictEqual(array, Array.prototype.slice.call(array))) return true;
+  }
+  const keys = keysOf(array);
+  // Indexes come first among the keys.
+  return keys.length === length && (length === 0 || keys[length - 1] === String(length - 1));
 }
 
 /** The keys of a container, without symbols. */
@@ -145,6 +166,7 @@ export function arrayIndex(key: unknown): number {
 /** Throws InvalidValue if a container has a hole or a property that its list of members would lose. */
 export function checkShape(container: object, path: () => string): void {
   const kind = kindOfCopy(container);
+  if (kind === "array" && hasOnlyElements(container as unknown[])) return;
   const keys = keysOf(container);
   const { length } = container as unknown[];
   // Indexes come first among the keys, and symbols last.
@@ -170,6 +192,14 @@ function checkProperties(object: object, keys: readonly PropertyKey[], path: () 
   }
 }
 
+/** Whether `checkShape` accepts an object that has these enumerable keys. */
+export function hasOnlyFields(object: object, keys: readonly PropertyKey[]): boolean {
+  if (Object.getOwnPropertyNames(object).length !== keys.length) return false;
+  for (const key of keys)
+    if (typeof key === "symbol" || Reflect.getOwnPropertyDescriptor(object, key)?.writable === undefined) return false;
+  return true;
+}
+
 export function hasGaps(path: string): string {
   return `${path} is a sparse array: add and remove elements with push and splice, or use a Map`;
 }
@@ -178,6 +208,16 @@ export function hasGaps(path: string): string {
 export function memberOf(container: object, key: unknown): unknown {
   if (container instanceof Map) return container.get(key);
   return container instanceof Set ? undefined : (container as Record<string, unknown>)[key as string];
+}
+
+/** The value of a key that a container lacks. */
+export const ABSENT: unique symbol = Symbol("absent");
+
+/** Like `memberOf`, for a key that an object, map or set may lack. */
+export function lookUp(kind: Kind, container: object, key: unknown): unknown {
+  if (kind === "object") return Object.hasOwn(container, key as string) ? container[key as keyof object] : ABSENT;
+  const value = kind === "map" ? (container as Map<unknown, unknown>).get(key) : undefined;
+  return value !== undefined || (container as Set<unknown>).has(key) ? value : ABSENT;
 }
 
 /** Also marks the promise as handled, so that its rejection cannot crash the process. */

@@ -2,8 +2,8 @@
 import type { LeaderContext } from "../../runtime/api/executor.js";
 import { NO_LIMIT, type Overrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
-import type { DraftChange } from "../drafts/draft.js";
 import { LONG_ARRAY } from "../values/arrays.js";
+import type { Change } from "../values/change.js";
 import { encodeFailure, encodeRefusal, type RefusalCode, splitCommand } from "../values/messages.js";
 import { InvalidValue } from "../values/values.js";
 import type { Applied } from "./applied.js";
@@ -64,8 +64,6 @@ export class CommandBatch {
 
   /** Runs a slice of steps that call `execute` or `fire`. */
   slice(step: () => boolean): void {
-    // A rebuild must not count toward the first command's time limit.
-    this.#pipeline.catchUp();
     this.limited((stopwatch) => {
       this.#runner.stopwatch = stopwatch;
       return step();
@@ -105,9 +103,8 @@ export class CommandBatch {
   }
 
   /** Returns null if the changes do not fit in an entry. */
-  migration(version: number, changes: readonly DraftChange[], steps: readonly Step[]): Uint8Array | null {
-    const logged = changes.map((change) => (Array.isArray(change.container) ? { ...change, deleted: [] } : change));
-    const entry = this.#entry(EMPTY, EMPTY, logged, [...steps, { kind: "version", version }]);
+  migration(version: number, changes: readonly Change[], steps: readonly Step[]): Uint8Array | null {
+    const entry = this.#entry(EMPTY, EMPTY, changes, [...steps, { kind: "version", version }]);
     return entry instanceof Uint8Array ? entry : null;
   }
 
@@ -133,9 +130,9 @@ export class CommandBatch {
   }
 
   /** Encodes effects and, if they fit in an entry, makes them visible to later commands. */
-  #entry(name: Uint8Array, result: Uint8Array, changes: readonly DraftChange[], steps: readonly Step[]): Uint8Array | Failure {
+  #entry(name: Uint8Array, result: Uint8Array, changes: readonly Change[], steps: readonly Step[]): Uint8Array | Failure {
     // A long array records the support for moves in advance, so that it can be shifted even while a member is down.
-    const needsMoves = ({ moves = [], length }: DraftChange): boolean =>
+    const needsMoves = ({ moves = [], length }: Change): boolean =>
       moves.length > 0 || (length >= LONG_ARRAY && this.#applied.header.hasMoves !== true);
     const effects: Effects = {
       name,
@@ -146,8 +143,7 @@ export class CommandBatch {
     const entry = encodeEffects(this.#pipeline.link, effects, this.#arena);
     const { maxEntryBytes } = this.#context;
     if (entry.length > maxEntryBytes) {
-      const { definition, tree } = this.#applied;
-      const origin = { codec: definition.codec, root: tree.draftBase, overlays: this.#pipeline.overlays };
+      const origin = { codec: this.#applied.definition.codec, root: this.#pipeline.view() };
       return {
         message: `its changes and result take ${entry.length} bytes, more than maxEntryBytes (${maxEntryBytes}): ${describeOversize(origin, effects, changes)}`,
       };

@@ -6,9 +6,8 @@ import type { CodeVersion, LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { describeOverrun, NO_LIMIT } from "../../runtime/api/time-limit.js";
 import { AFTER_ITS_CALL, callWithDrafts, type Outcome } from "../drafts/call.js";
-import type { DraftChange } from "../drafts/draft.js";
 import type { DraftScope } from "../drafts/scope.js";
-import { checkPlaced } from "../drafts/stored-tree.js";
+import type { Change } from "../values/change.js";
 import { NOT_A_COMMAND, RETURNED_PROMISE, Rejection } from "../values/errors.js";
 import { encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
@@ -43,7 +42,7 @@ export interface Ran {
   readonly title: string;
   readonly name: Uint8Array;
   readonly result: Uint8Array;
-  readonly changes: readonly DraftChange[];
+  readonly changes: readonly Change[];
   readonly steps: readonly Step[];
 }
 
@@ -108,19 +107,19 @@ export class CommandRunner {
   /** With `fills`, the state first gets the keys of `initial` that it lacks. */
   #attempt(work: Work, before: readonly Step[], fills = false): { readonly outcome: Outcome<unknown>; readonly scope: Scope } {
     const { definition, tree } = this.#applied;
-    const { overlays, staged } = this.#pipeline;
+    const { pending, staged } = this.#pipeline;
     const stopwatch = this.stopwatch;
     const options = {
       codec: definition.codec,
       purpose: "command",
-      overlays,
+      pending: pending.changes,
       mayMove: this.mayMove,
       watchedKeys: this.#missingNames,
       stopwatch,
       meter: this.#newMeter(),
     } as const;
     let scope!: Scope;
-    const outcome = callWithDrafts(tree.draftBase, options, (state) => {
+    const outcome = callWithDrafts(pending.rootFor(tree.draftBase), options, (state) => {
       if (fills) definition.initialKeys.fill(state);
       scope = staged.scope(before);
       return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch, this.#newMeter());
@@ -164,14 +163,14 @@ export class CommandRunner {
   #succeeded(work: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Ran {
     if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
     const changes = drafts.changes();
-    checkPlaced(drafts);
+    drafts.checkPlaced();
     addUncopied(this.#newMeter(), changes);
     const encoded = encodeResult(this.#applied.definition.codec, result, drafts.meter);
     if (this.#missing.length > 0 && drafts.mayHaveMissedKey) this.#checkMissingKeys(work, this.#tracesOf(result, changes, steps));
     return { title: work.title, name: work.name, result: encoded, changes, steps };
   }
 
-  #tracesOf(result: unknown, changes: readonly DraftChange[], steps: readonly Step[]): Traces {
+  #tracesOf(result: unknown, changes: readonly Change[], steps: readonly Step[]): Traces {
     const { codec } = this.#applied.definition;
     const added = steps.flatMap((step) => (step.kind === "add" ? (splitCommand(step.message) ?? []) : []));
     const stored = new Traces([changes.map(({ members }) => members), added.map(({ args }) => decode(codec, args))]);
@@ -196,7 +195,7 @@ export class CommandRunner {
 }
 
 /** Counts the parts of changes that needed no copy, and have therefore not been counted yet. */
-function addUncopied(meter: SizeMeter, changes: readonly DraftChange[]): void {
+function addUncopied(meter: SizeMeter, changes: readonly Change[]): void {
   for (const { path, deleted, members } of changes) {
     for (const key of path) meter.add(key);
     for (const key of deleted) meter.add(key);

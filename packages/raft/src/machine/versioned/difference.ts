@@ -1,18 +1,19 @@
 /** Finds the changes that turn one state into another, as long as they are few. */
 import { isDeepStrictEqual } from "node:util";
-import type { DraftChange } from "../drafts/draft.js";
+import type { Change } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes, isSameLeaf } from "../values/leaves.js";
 import { unguarded } from "../values/read-only.js";
 import type { Member } from "../values/round-trip.js";
-import { haveOneType, isObject, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
+import { haveOneType, isObject, type Kind, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
 
 /** Comparing this many members takes a few milliseconds. */
 const MEMBERS_PER_STEP = 8192;
 const MAX_EDITS = 4096;
 
 /** A change whose values have not been checked yet. */
-export interface Difference extends DraftChange {
+export interface Difference extends Change {
+  readonly kind: Kind;
   /** Names the container in error messages. */
   readonly name: () => string;
 }
@@ -48,7 +49,8 @@ export function* differences(codec: MachineCodec, before: object, after: object)
     if (edits > MAX_EDITS) return;
     for (const key of keys.slice(inPlace)) members.push([key, memberOf(next, key)]);
     const length = Array.isArray(next) ? next.length : 0;
-    if (deleted.length + members.length > 0) found.push({ container, path, deleted, members, length, name });
+    if (deleted.length + members.length > 0)
+      found.push({ kind: kindOf(container) as Kind, path, deleted, members, length, name });
   }
 
   if (!haveOneType(before, after)) return null;

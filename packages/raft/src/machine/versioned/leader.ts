@@ -8,8 +8,8 @@ import { invariant } from "../../core/invariants.js";
 import { type Batch, type LeaderContext, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
-import type { DraftChange } from "../drafts/draft.js";
 import type { SliceListener } from "../values/capture.js";
+import type { Change } from "../values/change.js";
 import { splitCommand } from "../values/messages.js";
 import type { StateTree } from "../values/state-tree.js";
 import { InvalidValue } from "../values/values.js";
@@ -37,7 +37,7 @@ const INTERRUPTED =
 
 /** A migration that may fit in one entry. The rewrite goes on with parts only if it does not. */
 interface SmallMigration {
-  readonly changes: readonly DraftChange[];
+  readonly changes: readonly Change[];
   readonly steps: readonly Step[];
 }
 

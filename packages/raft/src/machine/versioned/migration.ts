@@ -6,15 +6,15 @@
  */
 import { shown } from "../../runtime/api/given-options.js";
 import { MODIFIED_BUILT_IN, saveBuiltIns } from "../drafts/built-ins.js";
-import type { DraftChange } from "../drafts/draft.js";
 import { checkState } from "../drafts/stored-tree.js";
 import { emptyLike, type SliceListener, TOO_LARGE } from "../values/capture.js";
+import type { Change } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
 import { localized } from "../values/realms.js";
 import { checkedMembers, decode } from "../values/round-trip.js";
 import { put, StateTree } from "../values/state-tree.js";
-import { entriesOf, haveOneType, InvalidValue, isObject, isPromise, type Kind, kindOf } from "../values/values.js";
+import { entriesOf, haveOneType, InvalidValue, isObject, isPromise, kindOf } from "../values/values.js";
 import type { VersionedDefinition } from "./definition.js";
 import { type Difference, differences } from "./difference.js";
 import type { Migration } from "./options.js";
@@ -32,7 +32,7 @@ export interface Migrator {
 export interface Migrated {
   readonly tree: StateTree;
   /** Null if the whole state has to be logged. */
-  readonly changes: readonly DraftChange[] | null;
+  readonly changes: readonly Change[] | null;
 }
 
 /** Calls the migration once. Yields between the slices that it copies and checks. */
@@ -108,12 +108,17 @@ function withoutPollution(migrate: () => unknown): unknown {
 }
 
 /** Checking a large value in one step would block the leader. Throws InvalidValue. */
-function checkedIfSmall(codec: MachineCodec, tree: StateTree, found: readonly Difference[]): DraftChange[] | null {
+function checkedIfSmall(codec: MachineCodec, tree: StateTree, found: readonly Difference[]): Change[] | null {
   const values = found.flatMap(({ members }) => members.map(([, value]) => value));
   if (tree.capture().copy(values, -1) === TOO_LARGE) return null;
   return found.map((change) => {
-    const { container, members, name, path } = change;
-    return { ...change, members: checkedMembers(codec, kindOf(container) as Kind, members, name, path.length) };
+    const { kind, path, deleted, members, length, name } = change;
+    return {
+      path,
+      deleted: kind === "array" ? [] : deleted,
+      members: checkedMembers(codec, kind, members, name, path.length),
+      length,
+    };
   });
 }
 

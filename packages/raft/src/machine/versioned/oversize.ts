@@ -1,8 +1,8 @@
 /** Explains why a command's entry is too large. */
-import type { DraftChange } from "../drafts/draft.js";
-import { memberAfter, type Overlays } from "../drafts/overlay.js";
+import { headOf } from "../values/arrays.js";
+import type { Change } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
-import { haveOneType, kindOf, pathTo } from "../values/values.js";
+import { haveOneType, kindOf, memberOf, pathTo } from "../values/values.js";
 import { shortened } from "./describe-changes.js";
 import { type Effects, encodeChanges } from "./entries.js";
 
@@ -16,11 +16,10 @@ const KEEP_ORDER = ". In a copy, keep the order of the keys, and add new ones la
 export interface Origin {
   readonly codec: MachineCodec;
   readonly root: object;
-  readonly overlays: Overlays;
 }
 
 /** Names the part of the entry that takes the most space, and a remedy. */
-export function describeOversize(origin: Origin, effects: Effects, changes: readonly DraftChange[]): string {
+export function describeOversize(origin: Origin, effects: Effects, changes: readonly Change[]): string {
   const [changeBytes, resultBytes] = [effects.changes.length, effects.result.length];
   const stepBytes = effects.steps.reduce((sum, step) => sum + (step.kind === "add" ? step.message.length : 0), 0);
   if (resultBytes >= Math.max(changeBytes, stepBytes))
@@ -31,8 +30,8 @@ export function describeOversize(origin: Origin, effects: Effects, changes: read
 }
 
 /** Finds the deepest path that accounts for more than half of the changes' bytes. */
-function describeLargest({ codec, root, overlays }: Origin, changes: readonly DraftChange[]): string {
-  const sizeOf = (change: DraftChange): number => encodeChanges(codec, [change], false).length;
+function describeLargest({ codec, root }: Origin, changes: readonly Change[]): string {
+  const sizeOf = (change: Change): number => encodeChanges(codec, [change], false).length;
   let inside = changes.map((change) => ({ change, bytes: sizeOf(change) }));
   let bytes = inside.reduce((sum, each) => sum + each.bytes, 0);
   const half = bytes / 2;
@@ -47,7 +46,7 @@ function describeLargest({ codec, root, overlays }: Origin, changes: readonly Dr
     const level = depth;
     inside = inside.filter(({ change }) => change.path.length > level && Object.is(change.path[level], key));
     [path, bytes] = [pathTo(path, kindOf(container), key), largest[1]];
-    container = memberAfter(overlays, container, key) as object;
+    container = memberIn(container, key) as object;
   }
   const own = inside.find(({ change }) => change.path.length === depth)?.change;
   // The members of a set have no path.
@@ -57,10 +56,14 @@ function describeLargest({ codec, root, overlays }: Origin, changes: readonly Dr
       if (size <= half) continue;
       const takes = `${shortened(pathTo(path, kindOf(container), member[0]), MAX_PATH_LENGTH)} takes ${size} bytes`;
       if (kindOf(member[1]) === null) return `${takes}, so store it in smaller parts, or raise maxEntryBytes on every node`;
-      const mayBeCopy = haveOneType(memberAfter(overlays, container, member[0]), member[1]);
+      const mayBeCopy = haveOneType(memberIn(container, member[0]), member[1]);
       return `${takes}, because a container that is new or has moved is logged whole. Leave it in place and store its key instead, or fill it in several commands${mayBeCopy ? KEEP_ORDER : ""}`;
     }
   const deleted = new Set(own?.deleted);
   const isReordered = own?.members.some(([key]) => deleted.has(key)) === true;
   return `${SPLIT}, because the changes to ${shortened(path, MAX_PATH_LENGTH)} take ${bytes} bytes${isReordered ? KEEP_ORDER : ""}`;
+}
+
+function memberIn(container: object, key: unknown): unknown {
+  return memberOf(container, Array.isArray(container) ? Number(key) + headOf(container) : key);
 }

@@ -1,7 +1,8 @@
 /** The timers and events as a leader's commands see them: the applied ones, and the effects of the unapplied entries. */
 
+import { NONE } from "../values/change.js";
 import type { Applied } from "./applied.js";
-import type { Item } from "./backlog.js";
+import type { Backlog, Item } from "./backlog.js";
 import type { CommandScope } from "./definition.js";
 import type { BacklogName, Step } from "./entries.js";
 
@@ -10,65 +11,106 @@ const MAX_BACKLOG_BYTES = 256 * 1024 * 1024;
 /** A command would exceed the limit on timers or events. */
 export class BacklogFull extends Error {}
 
-/** What has been added to a backlog and removed from it. */
-class Edits {
+/** One backlog as it will be once the unapplied entries are applied. */
+class Staged {
+  nextId: number;
+  count: number;
+  bytes: number;
+  /** The unapplied items, whose IDs are consecutive. */
   readonly added: Item[] = [];
   readonly ended = new Set<number>();
-  /** The net change. */
-  bytes = 0;
+  /** The same IDs, in the order in which their removal is applied. */
+  readonly endedInOrder: number[] = [];
+
+  constructor({ nextId, items, bytes }: Backlog) {
+    this.nextId = nextId;
+    this.count = items.size;
+    this.bytes = bytes;
+  }
+
+  expire({ nextId, items }: Backlog): void {
+    dropWhile(this.added, ({ id }) => id < nextId);
+    for (const id of dropWhile(this.endedInOrder, (each) => each < nextId && !items.has(each))) this.ended.delete(id);
+  }
+}
+
+/** Removes and returns leading items. */
+function dropWhile<Each>(list: Each[], isDropped: (each: Each) => boolean): readonly Each[] {
+  let count = 0;
+  while (count < list.length && isDropped(list[count] as Each)) count += 1;
+  return count === 0 ? NONE : list.splice(0, count);
 }
 
 export class StagedBacklog {
-  /** The earliest deadline of a timer that is not applied yet. */
-  firstDeadline = Number.POSITIVE_INFINITY;
   readonly applied: Applied;
-  readonly #edits = { timers: new Edits(), events: new Edits() };
+  readonly #staged: Readonly<Record<BacklogName, Staged>>;
+  /** The unapplied timers that are due before all later ones. */
+  readonly #earliest: Item[] = [];
 
   constructor(applied: Applied) {
     this.applied = applied;
+    this.#staged = { timers: new Staged(applied.timers), events: new Staged(applied.events) };
+  }
+
+  /** The earliest deadline of a timer that is not applied yet. */
+  get firstDeadline(): number {
+    return this.#earliest[0]?.at ?? Number.POSITIVE_INFINITY;
   }
 
   get(backlog: BacklogName, id: number): Item | undefined {
     const { items, nextId } = this.applied[backlog];
-    const { added, ended } = this.#edits[backlog];
+    const { added, ended } = this.#staged[backlog];
     if (!Number.isInteger(id) || ended.has(id)) return undefined;
     return id < nextId ? items.get(id) : added[id - nextId];
   }
 
   nextId(backlog: BacklogName): number {
-    return this.applied[backlog].nextId + this.#edits[backlog].added.length;
+    return this.#staged[backlog].nextId;
   }
 
   count(backlog: BacklogName): number {
-    const { added, ended } = this.#edits[backlog];
-    return this.applied[backlog].items.size + added.length - ended.size;
+    return this.#staged[backlog].count;
   }
 
   bytes(backlog: BacklogName): number {
-    return this.applied[backlog].bytes + this.#edits[backlog].bytes;
+    return this.#staged[backlog].bytes;
   }
 
-  /** Records the steps of the entry that has this stamp. */
+  /** Records the steps of a command in the entry that has this stamp. */
   record(steps: readonly Step[], stamp: number): void {
     for (const step of steps) {
       if (step.kind !== "add" && step.kind !== "remove") continue;
-      const edits = this.#edits[step.backlog];
+      const staged = this.#staged[step.backlog];
       if (step.kind === "add") {
-        edits.added.push({ id: this.nextId(step.backlog), at: step.at, stamp, message: step.message });
-        edits.bytes += step.message.length;
-        if (step.backlog === "timers") this.firstDeadline = Math.min(this.firstDeadline, step.at);
+        const item = { id: staged.nextId++, at: step.at, stamp, message: step.message };
+        staged.added.push(item);
+        staged.count += 1;
+        staged.bytes += item.message.length;
+        if (step.backlog === "events") continue;
+        while ((this.#earliest.at(-1)?.at ?? -1) >= item.at) this.#earliest.pop();
+        this.#earliest.push(item);
         continue;
       }
       // An event may be acknowledged twice.
       const item = this.get(step.backlog, step.id);
       if (item === undefined) continue;
-      edits.ended.add(item.id);
-      edits.bytes -= item.message.length;
+      staged.ended.add(item.id);
+      staged.endedInOrder.push(item.id);
+      staged.count -= 1;
+      staged.bytes -= item.message.length;
     }
   }
 
+  /** Forgets the steps that have been applied. */
+  expire(): void {
+    const { timers, events } = this.applied;
+    this.#staged.timers.expire(timers);
+    this.#staged.events.expire(events);
+    dropWhile(this.#earliest, ({ id }) => id < timers.nextId);
+  }
+
   *pending(backlog: BacklogName): Generator<Item, void> {
-    const { added, ended } = this.#edits[backlog];
+    const { added, ended } = this.#staged[backlog];
     for (const items of [this.applied[backlog].items.values(), added])
       for (const item of items) if (!ended.has(item.id)) yield item;
   }

@@ -14,8 +14,8 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "TM04",
       title: "a rejected command changes a Date in the state",
-      find: "this.#writable().set(key, copy);\n    return copy;",
-      replace: "this.#writable().set(key, copy);\n    return value;",
+      find: "key, copy, undefined);\nreturn copy;",
+      replace: "key, copy, undefined);\nreturn value;",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/drafts/inherited.ts", "machine/define-machine", [
@@ -85,8 +85,8 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD18",
       title: "a copy is compared with the applied state instead of the result of earlier commands",
-      find: "earlier ?? new Overlay(unguarded(this.base));",
-      replace: "new Overlay(unguarded(this.base));",
+      find: "const original = this.original(key);",
+      replace: "const original = memberAfter(this.kind, this.base, null, key);",
     },
     {
       id: "PD19",
@@ -122,14 +122,6 @@ export const MACHINE: readonly Mutant[] = [
       find: ".length === length - count ? from : 0;",
       replace: ".length <= length - count ? from : 0;",
       caughtBy: { file: "machine/versioned-format" },
-    },
-  ]),
-  ...bugsIn("packages/raft/src/machine/drafts/overlay.ts", "machine/differential", [
-    {
-      id: "PD05",
-      title: "a command does not see the array moves of an earlier command in its batch",
-      find: "[this.#array, this.#head, this.#shifted, this.#written] = [array, 0, 0, null];",
-      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/command-run.ts", "machine/plain-data", [
@@ -180,8 +172,8 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD14",
       title: "the time limit does not stop a scan of keys",
-      find: "this.scope.checkScan();",
-      replace: "",
+      find: "this.scope.checkScan();\nif (!this.hasDeleted(key))",
+      replace: "if (!this.hasDeleted(key))",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/leader.ts", "machine/time-limit", [
@@ -218,8 +210,8 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "OM04",
       title: "a command stores one object in two places",
-      find: "    checkPlaced(drafts);\n",
-      replace: "    void checkPlaced;\n",
+      find: "drafts.checkPlaced();",
+      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/drafts/stored-tree.ts", "machine/refusals", [

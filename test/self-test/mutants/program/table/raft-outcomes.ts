@@ -72,70 +72,25 @@ export const OUTCOMES: readonly Mutant[] = [
       caughtBy: { file: "sim/versioned/seeds" },
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/drafts/overlay.ts", "machine/pipeline", [
-    {
-      id: "OU10",
-      title: "an array's overlay keeps earlier writes after a rearrangement",
-      find: "[array, 0, 0, null]",
-      replace: "[array, 0, 0, this.#written]",
-    },
-    {
-      id: "OU11",
-      title: "an array's overlay keeps its shift after a rearrangement",
-      find: "[array, 0, 0, null]",
-      replace: "[array, 0, this.#shifted, null]",
-    },
-    {
-      id: "OU12",
-      title: "an array's overlay keeps its head after a rearrangement",
-      find: "[array, 0, 0, null]",
-      replace: "[array, this.#head, 0, null]",
-    },
-    {
-      id: "OU13",
-      title: "an array's overlay stores a write without the shift",
-      find: "Number(member[0]) + this.#shifted",
-      replace: "Number(member[0])",
-    },
-    {
-      id: "OU14",
-      title: "a change's path through a long array ignores its head",
-      find: " ?? (Array.isArray(container) ? new ArrayOverlay(container) : undefined)",
-      replace: "",
-    },
-    {
-      id: "OU15",
-      title: "an array's overlay forgets all shifts but the last",
-      find: "this.#shifted += shift;",
-      replace: "if (shift > 0) this.#shifted = shift;",
-    },
-    {
-      id: "OU16",
-      title: "an overlay ignores deletions",
-      find: "for (const key of change.deleted) overlay.delete(key);",
-      replace: "",
-      caughtBy: { file: "machine/model", test: "random batches of a versioned machine match plain" },
-    },
-  ]),
   ...bugsIn("packages/raft/src/machine/drafts/array-draft.ts", "machine/plain-data", [
     {
       id: "OU17",
       title: "a write to an element that was shifted out is logged",
-      find: "position < shifted || position >= shifted + length) return;",
-      replace: "position >= shifted + length) return;",
+      find: "position < shifted || position >= shifted + length) continue;",
+      replace: "position >= shifted + length) continue;",
     },
     {
       id: "OU18",
       title: "a write to an element that was truncated is logged",
-      find: "position < shifted || position >= shifted + length) return;",
-      replace: "position < shifted) return;",
+      find: "position < shifted || position >= shifted + length) continue;",
+      replace: "position < shifted) continue;",
       caughtBy: { file: "machine/model", test: "random batches of a versioned machine match plain" },
     },
     {
       id: "OU19",
       title: "an array with a gap at its end is logged",
-      find: "if (position >= original.length) appended += 1;",
-      replace: "appended += 1;",
+      find: 'if (typeof slot !== "object") throw new InvalidValue(hasGaps(this.path));\nreturn slot.value;',
+      replace: 'return typeof slot === "object" ? slot.value : undefined;',
     },
   ]),
   ...bugsIn("packages/raft/src/machine/drafts/draft.ts", "machine/plain-data", [
@@ -209,8 +164,8 @@ export const OUTCOMES: readonly Mutant[] = [
     {
       id: "OU30",
       title: "a timer's ID ignores the timers of unapplied entries",
-      find: ".nextId + this.#edits[backlog].added.length;",
-      replace: ".nextId;",
+      find: "return this.#staged[backlog].nextId;",
+      replace: "return this.applied[backlog].nextId;",
     },
     {
       id: "OU31",

@@ -1,0 +1,264 @@
+/**
+ * The changes that a leader has computed but not applied, by path. Later commands read the applied state through them.
+ *
+ * Each change has the *tick* of its entry, and counts only until that entry is applied. A path leads to the same value whether it is
+ * read from a change or from the applied state, so applying an entry invalidates nothing, although it replaces containers.
+ */
+import { invariant } from "../../core/invariants.js";
+import { headOf, rearrange, shiftOf } from "../values/arrays.js";
+import { emptyLike } from "../values/capture.js";
+import type { Change } from "../values/change.js";
+import { unguarded } from "../values/read-only.js";
+import { put } from "../values/state-tree.js";
+import { ABSENT, isObject, type Kind, kindOf, lookUp, withLength } from "../values/values.js";
+import { KeyedList } from "./keyed-list.js";
+
+interface Clock {
+  /** The tick of the last applied entry. */
+  readonly applied: number;
+}
+
+/** What has happened to one key of a container. The key of an element is its index plus the array's offset. */
+class PendingMember {
+  readonly key: unknown;
+  next: PendingMember | null = null;
+  /** ABSENT if the key was deleted. */
+  value: unknown = ABSENT;
+  setAt = 0;
+  /** When the key was deleted or appended. */
+  movedAt = 0;
+  inside: Pending | null = null;
+
+  constructor(key: unknown) {
+    this.key = key;
+  }
+}
+
+/** The changes to one container and those inside it. Appended keys are listed in their order. */
+export class Pending extends KeyedList<PendingMember> {
+  readonly clock: Clock;
+  /** The latest change at any depth, and the latest one to the container's own members. */
+  changedAt = 0;
+  editedAt = 0;
+  /** The size of a map, set or array. Null if it is that of the stored container. */
+  size: number | null = null;
+  /** How many elements have been shifted off an array. */
+  offset = 0;
+  /** The offset before each entry that shifts. */
+  #shifts: { readonly tick: number; readonly offset: number }[] | null = null;
+
+  constructor(clock: Clock) {
+    super();
+    this.clock = clock;
+  }
+
+  /** Whether the container's own members differ from the stored ones. */
+  get isEdited(): boolean {
+    return this.editedAt > this.clock.applied;
+  }
+
+  /** The changes inside a member. */
+  inside(key: unknown): Pending | null {
+    const inside = this.find(key)?.inside ?? null;
+    return inside !== null && inside.changedAt > this.clock.applied ? inside : null;
+  }
+
+  shift(count: number, tick: number): void {
+    this.#shifts ??= [];
+    if (this.#shifts.at(-1)?.tick !== tick) this.#shifts.push({ tick, offset: this.offset });
+    this.offset += count;
+  }
+
+  /** How many of the shifted elements the stored array still has. */
+  unappliedShift(): number {
+    const shifts = this.#shifts;
+    if (shifts === null) return 0;
+    while (shifts[0] !== undefined && shifts[0].tick <= this.clock.applied) shifts.shift();
+    return this.offset - (shifts[0]?.offset ?? this.offset);
+  }
+
+  sweep(): void {
+    const { applied } = this.clock;
+    this.retain((member) => sweep(member, applied));
+  }
+}
+
+/** Frees what has expired, and returns whether anything remains. */
+function sweep(member: PendingMember, applied: number): boolean {
+  if (member.setAt <= applied) member.value = ABSENT;
+  if (member.inside !== null && member.inside.changedAt > applied) member.inside.sweep();
+  else member.inside = null;
+  return member.setAt > applied || member.inside !== null;
+}
+
+export class PendingTree implements Clock {
+  applied = 0;
+  /** The tick of the entry that is being filled. */
+  tick = 1;
+  /** Holds the root, which a move can replace like any other array. */
+  readonly #top = new PendingMember(null);
+
+  /** What to read instead of the applied root. */
+  rootFor(applied: object): object {
+    return this.#top.setAt > this.applied ? (this.#top.value as object) : applied;
+  }
+
+  /** The changes inside that root. */
+  get changes(): Pending | null {
+    const { inside } = this.#top;
+    return inside !== null && inside.changedAt > this.applied ? inside : null;
+  }
+
+  /** Makes a change visible. Like `StateTree.apply`, it follows the path through the earlier changes. */
+  stage(root: object, change: Change): void {
+    const { path } = change;
+    let parent: Pending | null = null;
+    let holder = this.#top;
+    let container: unknown = this.rootFor(root);
+    for (let depth = 0; depth < path.length; depth += 1) {
+      parent = this.#enter(holder);
+      const key = Array.isArray(container) ? Number(path[depth]) + parent.offset : path[depth];
+      holder = parent.find(key) ?? parent.add(new PendingMember(key));
+      if (holder.setAt > this.applied) container = holder.value;
+      else if (Array.isArray(container)) container = container[Number(path[depth]) + parent.unappliedShift() + headOf(container)];
+      else container = container instanceof Map ? container.get(key) : (container as Record<string, unknown>)[key as string];
+      if (!isObject(container)) invariant(false, "an unapplied change has a container", `at a depth of ${path.length}`);
+    }
+    const pending = this.#enter(holder);
+    pending.editedAt = this.tick;
+    if (!Array.isArray(container)) return this.#edit(pending, container as object, change);
+    const shift = shiftOf(change);
+    if (shift > 0) pending.shift(shift, this.tick);
+    else if ((change.moves?.length ?? 0) > 0) {
+      // Applying earlier entries changes or replaces the elements that they touch, so the list has copies of those.
+      const list = viewOf(container, pending) as unknown[];
+      rearrange(list, change);
+      for (const member of change.members) list[Number(member[0])] = member[1];
+      if (parent !== null) parent.editedAt = this.tick;
+      return this.#set(holder, list);
+    }
+    pending.size = change.length;
+    for (const member of change.members) {
+      const key = Number(member[0]) + pending.offset;
+      this.#set(pending.find(key) ?? pending.add(new PendingMember(key)), member[1]);
+    }
+  }
+
+  /** Frees what has expired. Correctness does not depend on it. */
+  sweep(): void {
+    sweep(this.#top, this.applied);
+  }
+
+  #enter(holder: PendingMember): Pending {
+    if (holder.inside === null || holder.inside.changedAt <= this.applied) holder.inside = new Pending(this);
+    holder.inside.changedAt = this.tick;
+    return holder.inside;
+  }
+
+  #edit(pending: Pending, container: object, { deleted, members }: Change): void {
+    const kind = kindOf(container) as Kind;
+    let growth = -deleted.length;
+    for (const key of deleted) {
+      const member = pending.find(key) ?? pending.add(new PendingMember(key));
+      this.#set(member, ABSENT);
+      member.movedAt = this.tick;
+    }
+    for (const each of members) {
+      const key = each[0];
+      let member = pending.find(key);
+      if ((member !== undefined && member.setAt > this.applied ? member.value : lookUp(kind, container, key)) === ABSENT) {
+        member = pending.add(new PendingMember(key));
+        member.movedAt = this.tick;
+        growth += 1;
+      }
+      this.#set(member ?? pending.add(new PendingMember(key)), each[1]);
+    }
+    if (kind !== "object") pending.size = sizeAfter(container, pending) + growth;
+  }
+
+  #set(member: PendingMember, value: unknown): void {
+    member.value = value;
+    member.setAt = this.tick;
+    member.inside = null;
+  }
+}
+
+// ---- Reading a stored container through its changes ----
+
+/** The size of a map or set. */
+export function sizeAfter(stored: object, pending: Pending | null): number {
+  return pending?.size ?? (stored as Set<unknown>).size;
+}
+
+/** A member of an object, map or set, or ABSENT. */
+export function memberAfter(kind: Kind, stored: object, pending: Pending | null, key: unknown): unknown {
+  if (pending?.isEdited === true) {
+    const member = pending.find(key);
+    if (member !== undefined && member.setAt > pending.clock.applied) return member.value;
+  }
+  return lookUp(kind, stored, key);
+}
+
+/** The keys of an object, map or set: those that have kept their position, and then the appended ones. */
+export function keysAfter(stored: object, pending: Pending | null): Iterable<unknown> {
+  const keys = stored instanceof Map || stored instanceof Set ? stored.keys() : Object.keys(unguarded(stored));
+  return pending?.isEdited === true ? reordered(keys, pending) : keys;
+}
+
+function* reordered(keys: Iterable<unknown>, pending: Pending): Generator<unknown, void> {
+  const { applied } = pending.clock;
+  for (const key of keys) if ((pending.find(key)?.movedAt ?? 0) <= applied) yield key;
+  for (let member = pending.first; member !== null; member = member.next)
+    if (member.movedAt > applied && member.value !== ABSENT) yield member.key;
+}
+
+/** The elements of an array. With changes, it is valid until an entry is staged or applied. */
+export class Elements {
+  readonly length: number;
+  readonly #array: readonly unknown[];
+  readonly #pending: Pending | null;
+  readonly #shift: number;
+  /** The array's head, and its stored length when that was looked up. Removing the head changes both. */
+  #head: number;
+  #storedLength: number;
+
+  constructor(stored: readonly unknown[], pending: Pending | null) {
+    this.#head = headOf(stored);
+    this.length = pending?.size ?? stored.length - this.#head;
+    this.#array = stored;
+    this.#pending = pending?.isEdited === true ? pending : null;
+    this.#shift = pending?.unappliedShift() ?? 0;
+    this.#storedLength = stored.length;
+  }
+
+  at(index: number): unknown {
+    if (index < 0 || index >= this.length) return undefined;
+    const pending = this.#pending;
+    if (pending !== null) {
+      const member = pending.find(index + pending.offset);
+      if (member !== undefined && member.setAt > pending.clock.applied) return member.value;
+    }
+    if (this.#array.length !== this.#storedLength) [this.#head, this.#storedLength] = [headOf(this.#array), this.#array.length];
+    return this.#array[index + this.#shift + this.#head];
+  }
+}
+
+/** A value with its changes. The containers that have changes are copies, and all others are shared. */
+export function viewOf(stored: unknown, pending: Pending | null): unknown {
+  if (pending === null) return stored;
+  const kind = kindOf(stored) as Kind;
+  if (kind === "array") {
+    const elements = new Elements(stored as unknown[], pending);
+    const list = withLength(elements.length);
+    for (let index = 0; index < list.length; index += 1) list[index] = elements.at(index);
+    for (let member = pending.first; member !== null; member = member.next) {
+      const index = (member.key as number) - pending.offset;
+      if (index >= 0 && index < list.length) list[index] = viewOf(list[index], pending.inside(member.key));
+    }
+    return list;
+  }
+  const copy = emptyLike(stored as object);
+  for (const key of keysAfter(stored as object, pending))
+    put(copy, key, viewOf(memberAfter(kind, stored as object, pending, key), pending.inside(key)));
+  return copy;
+}
