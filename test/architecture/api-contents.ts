@@ -24,7 +24,7 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
     ],
     "Open and use a node": ["openRaftNode", "RaftNode", "RaftError"],
     "Let replicas manage their cluster": ["openReplica"],
-    "Run many groups in one process": ["openRaftHost"],
+    "Run objects and other groups on a host": ["openRaftHost", "ObjectKind"],
     "Write a byte-level state machine": ["StateMachine", "withChecksums"],
     "Back up and restore": ["writeBackupFile", "backUpDirectory", "checkBackup", "restoreDirectory", "Refusal"],
     "Recover and import": [
@@ -85,7 +85,7 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
  */
 export const HELPER_TYPES: Readonly<Record<string, readonly string[]>> = {
   quorate: ["Held", "Moment", "RenewedLease", "SchemaResult", "Validity"],
-  "@quorate/raft": ["CheckedCommand", "EarlyContext", "PlatformAbortSignal", "VersionedCommands"],
+  "@quorate/raft": ["CheckedCommand", "EarlyContext", "KindHooks", "PlatformAbortSignal", "QueryThis", "VersionedCommands"],
   "@quorate/raft/sim": ["At", "TracedEventType"],
   "@quorate/raft/core": ["Status"],
 };

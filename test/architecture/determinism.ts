@@ -53,6 +53,7 @@ export const PROMISE_FACE: ReadonlySet<string> = new Set([
   "packages/raft/src/runtime/facade/replica-hook.ts",
   "packages/raft/src/runtime/facade/placement-api.ts",
   "packages/raft/src/runtime/facade/route.ts",
+  "packages/raft/src/runtime/facade/objects-api.ts",
   "packages/raft/src/runtime/facade/membership-api.ts",
   "packages/raft/src/runtime/facade/promised.ts",
   "packages/raft/src/runtime/api/node.ts",

@@ -43,6 +43,7 @@ export { askClusterId } from "./platform/tcp/ask-cluster-id.js";
 export { openReplica, type Replica, type ReplicaExtras } from "./replica.js";
 export type { MachineStatus } from "./runtime/api/executor.js";
 export type { MemberOptions, PeerOptions } from "./runtime/api/member-options.js";
+export type { HostObjects, ObjectKinds } from "./runtime/api/object-kinds.js";
 export type { DurableStorage, KeptRecord, Results } from "./runtime/api/state-machine.js";
 export type { ErrorSubject, OptionNamer, Wording } from "./runtime/api/structured-error.js";
 export type { Alarm } from "./runtime/discovery/member.js";

@@ -8,6 +8,7 @@ import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { HOOKS, wrappedPorts } from "./platform/wrap-ports.js";
 import { MEMBER_ALIASES, type MemberOptions, resolveAliases } from "./runtime/api/member-options.js";
+import type { ObjectKinds } from "./runtime/api/object-kinds.js";
 import { FUNCTION, readOptions, STRING } from "./runtime/api/option-rules.js";
 import { HOST_OPTION_NAMES, OPTION_NAMES } from "./runtime/api/options.js";
 import type { RaftHost, RaftHostOptions } from "./runtime/facade/raft-host.js";
@@ -85,11 +86,11 @@ export async function openRaftNode<Machine extends StateMachine>(
  * await using host = await openRaftHost({ id: "a", cluster, directory: "data/a", stateMachine: counter });
  * ```
  */
-export async function openRaftHost<Machine extends StateMachine>(
-  options: RaftHostOptions<Machine> | (Omit<RaftHostOptions<Machine>, "id" | "cluster"> & MemberOptions),
+export async function openRaftHost<Machine extends StateMachine, Kinds extends ObjectKinds = Record<never, never>>(
+  options: RaftHostOptions<Machine, Kinds> | (Omit<RaftHostOptions<Machine, Kinds>, "id" | "cluster"> & MemberOptions),
   extras: Omit<OpenExtras, "clusterId" | "onHazard"> = {},
-): Promise<RaftHost<Machine>> {
-  const { options: own, rethrow } = resolveAliases<RaftHostOptions<Machine>>(
+): Promise<RaftHost<Machine, Kinds>> {
+  const { options: own, rethrow } = resolveAliases<RaftHostOptions<Machine, Kinds>>(
     "openRaftHost",
     options,
     HOST_OPTION_NAMES,
@@ -99,7 +100,7 @@ export async function openRaftHost<Machine extends StateMachine>(
   // A program with a single group does not pay for loading this code. A module keeps the async context of its first import.
   await emptyContextReady;
   const { createGroupHost, createHostApi } = await detached(() => import("./runtime/facade/raft-host.js"));
-  return await opening<RaftHost<Machine>>((opened, refused) => {
+  return await opening<RaftHost<Machine, Kinds>>((opened, refused) => {
     const socket = new ControlSocket();
     const host = createGroupHost(
       own,
@@ -111,7 +112,7 @@ export async function openRaftHost<Machine extends StateMachine>(
       const write = writerOf(options.logger);
       logHost(host, write);
       const onMistake = write === null ? (message: string) => warnThrough(undefined, message) : undefined;
-      const [api, root] = [createHostApi(host, locateFile, onMistake), createNodeApi(host.root)];
+      const [api, root] = [createHostApi<Machine, Kinds>(host, locateFile, onMistake), createNodeApi(host.root)];
       void socket.open(own, write, (group) => hostTarget(api, root, host, group));
       opened(api);
     });

@@ -171,6 +171,13 @@ export const SUBJECTS: Readonly<Record<string, () => Promise<Subject>>> = {
   "raft EventHandling": ofNode((node) => closedLater(counter.handle(node, {}))),
   "raft RaftHost": ofHost((host) => host),
   "raft GroupRoute": ofHost((host) => host.route("acme")),
+  async "raft ObjectKind"() {
+    const host = closedLater(await raft.openRaftHost({ ...(await memberOptions()), objects: { counter } }));
+    const kind = host.objects.counter;
+    await kind("acme").add();
+    const state = async () => [await kind.list(), await kind("acme").count()];
+    return { target: kind, samples: { name: "acme", query: "count", handlers: {} }, state };
+  },
   async "raft Replica"() {
     const { id: _id, cluster, ...options } = await memberOptions();
     const address = cluster[0]?.address ?? "";

@@ -16,6 +16,7 @@ export type {
   MachineAdmin,
   MachineAdminOptions,
   MachineCommands,
+  ObjectEventContext,
   PageOptions,
   PendingEvent,
   PendingTimer,

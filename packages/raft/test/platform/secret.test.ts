@@ -154,8 +154,8 @@ describe("the option", () => {
     [{ secret: OLD, tls: { certFile: "a", keyFile: "b", trustedCaFile: "c" } }, "secret and tls are both set"],
   ])("is rejected without being shown: %#", async (extra, words) => {
     const options = { ...base, ...extra } as RaftNodeOptions;
-    for (const open of [openRaftNode, openRaftHost]) {
-      const error = await open(options).catch((thrown: unknown) => thrown);
+    for (const open of [() => openRaftNode(options), () => openRaftHost(options)]) {
+      const error = await open().catch((thrown: unknown) => thrown);
       expect(error).toMatchObject({ code: "invalidArgument", message: expect.stringContaining(words) });
       expect(String(error)).not.toMatch(/hunter2|01234567/);
     }

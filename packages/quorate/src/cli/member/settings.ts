@@ -84,7 +84,7 @@ export function rebuildSettings(group: string, host: string, args: MemberArgs): 
   const timeoutMs = args.timeoutMs === undefined ? undefined : settings.timeoutMs;
   return {
     ...settings,
-    rebuild: { group: checkName("the group's name", group), host: checkName("the host's name", host), timeoutMs },
+    rebuild: { group: checkName("the group's name", group, 255), host: checkName("the host's name", host), timeoutMs },
   };
 }
 
@@ -131,8 +131,11 @@ function newMember(text: string): Peer & { readonly name?: string } {
   return equals < 0 ? peer : { name: checkName("--add", text.slice(0, equals)), ...peer };
 }
 
-function checkName(option: string, name: string): string {
+function checkName(option: string, name: string, maxBytes = 64): string {
   const bytes = Buffer.byteLength(name, "utf8");
-  if (bytes < 1 || bytes > 64) throw usage(`${option} is ${shown(name)}: a member name must be 1 to 64 bytes long, not ${bytes}`);
+  if (bytes < 1 || bytes > maxBytes)
+    throw usage(
+      `${option} is ${shown(name)}: ${maxBytes === 64 ? "a member name" : "it"} must be 1 to ${maxBytes} bytes long, not ${bytes}`,
+    );
   return name;
 }

@@ -5,6 +5,7 @@ import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { MAX_QUERY_BYTES, NAMED_CALLS } from "../../runtime/api/named-calls.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
+import { KIND, type KindHooks } from "../../runtime/api/object-kinds.js";
 import { readOption, withMethods } from "../../runtime/api/option-rules.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
@@ -13,7 +14,7 @@ import { routedQueryOf } from "../../runtime/facade/route.js";
 import { checkState, finished } from "../drafts/stored-tree.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
-import { decodeResult, encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
+import { decodeResult, encodeCommand, isSuccess, MAX_NAME_BYTES } from "../values/messages.js";
 import { localized } from "../values/realms.js";
 import { roundTrip } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
@@ -26,6 +27,7 @@ import { createAdmin } from "./admin.js";
 import type { MachineDefinition, MachineOptions, PreparedCommand } from "./definition.js";
 import { EventDelivery } from "./event-delivery.js";
 import { callsByName } from "./named-queries.js";
+import { bindKind } from "./object-kind.js";
 import { QueryTable } from "./query-table.js";
 import { ofState, readMachine, watch } from "./watch.js";
 
@@ -120,9 +122,11 @@ export function defineMachine<
     checkNode(node, "watch", "use watchQuery");
     return watch(node, query, watchOptions, { timeLimit: limitOf(query, timeLimit) });
   };
-  const create = () => Object.assign(new VersionedMachine<State>(definition), { [NAMED_CALLS]: table });
+  const create = (name?: string) => Object.assign(new VersionedMachine<State>(definition, name), { [NAMED_CALLS]: table });
   const named = callsByName({ commands, queries }, table, codec, encode);
-  return Object.assign(create, { client, prepare, operation, watch: watchState, handle, admin, ...named }) as Definition;
+  const methods = { client, prepare, operation, watch: watchState, handle, admin, ...named };
+  const kind: KindHooks = { create, isSuccess, bind: (port) => bindKind(methods, port) };
+  return Object.assign(() => create(), methods, { [KIND]: kind }) as Definition;
 }
 
 function checkNode(node: unknown, method: string, remedy: string): void {
@@ -188,8 +192,7 @@ function checkQueries(given: unknown, commands: ReadonlyMap<string, Handler>): R
       throw invalid(`queries.${name} has a reserved name, or that of a command: rename it`);
     if (!isValidName(name))
       throw invalid(`the query name ${shown(name)} must be at most ${MAX_NAME_BYTES} bytes of valid Unicode`);
-    // Bound, so that a query can call another through `this`.
-    queries.set(name, (query as Handler).bind(given));
+    queries.set(name, query as Handler);
   }
   return queries;
 }

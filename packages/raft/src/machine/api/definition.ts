@@ -1,6 +1,7 @@
 /** The public types of `defineMachine`. */
 // oxlint-disable typescript/no-explicit-any -- Each use gives its reason to the other linter.
 import type { AbortSignalLike, ProposeOptions, RaftNode, ReadOptions, Session } from "../../runtime/api/node.js";
+import type { KIND, KindHooks } from "../../runtime/api/object-kinds.js";
 import type { GroupRoute, RouteOptions } from "../../runtime/facade/route.js";
 import type { MachineCodec } from "../values/codec.js";
 import type {
@@ -13,6 +14,7 @@ import type {
   MachineAdmin,
   MachineAdminOptions,
   MachineCommands,
+  ObjectEventContext,
   VersionedCommands,
   VersioningOptions,
 } from "../versioned/types.js";
@@ -35,7 +37,7 @@ export interface MachineOptions<State, Commands, Events = Record<never, never>, 
   /**
    * Synchronous functions that read the state, which `at` and `watchQuery` call by name. Unlike a function passed to `read`, they
    * can run on another host, so their arguments and results pass through the codec, and they do not see the caller's async
-   * context.
+   * context. In an object, `this.name` is the object's name.
    *
    * ```ts
    * defineMachine({
@@ -46,7 +48,7 @@ export interface MachineOptions<State, Commands, Events = Record<never, never>, 
    * });
    * ```
    */
-  readonly queries?: Queries & (MachineCommands<State> | object);
+  readonly queries?: Queries & (MachineCommands<State> | object) & QueryThis<Queries> & ThisType<{ readonly name: string }>;
   /**
    * Encodes arguments, results and snapshots. The default supports the values of JSON, and also undefined, NaN, Infinity, -0,
    * bigint, Date, Map, Set, Uint8Array and Buffer.
@@ -58,6 +60,11 @@ export interface MachineOptions<State, Commands, Events = Record<never, never>, 
    */
   readonly timeLimitMs?: number | undefined;
 }
+
+/** Lets a query call the others through `this`. The condition hides their type for as long as the compiler is inferring it. */
+export type QueryThis<Queries> = [Queries] extends [never]
+  ? unknown
+  : ThisType<Queries & Omit<{ readonly name: string }, keyof Queries>>;
 
 /** Options that apply to every call of a client. */
 export interface MachineClientOptions extends Pick<ProposeOptions, "caller" | "onlyInTerm" | "timeoutMs" | "signal"> {
@@ -113,11 +120,75 @@ export interface MachineOperation<Result> {
   readonly answer: (result: Uint8Array) => Result | { readonly rejected: string };
 }
 
-/** The result of `defineMachine`. Pass it as the `stateMachine` option of a node, a host or a simulated workload. */
+/** One kind of object, such as `host.objects.org`. See docs/guides/objects.md. */
+export interface ObjectKind<State, Commands, Events, Queries> {
+  /**
+   * Returns a typed method for each command and query of one object. A command creates the object if it is missing, unless it throws
+   * on the initial state. A query of a missing object fails with the reason `groupNotFound`.
+   *
+   * ```ts
+   * await host.objects.bank("acme", { timeoutMs: 10_000 }).deposit("ada", 100);
+   * ```
+   */
+  (name: string, options?: RouteOptions): MachineCalls<Commands, Queries>;
+  /**
+   * Yields the current result of a query, and then each different result, like `watchQuery`. It fails with the reason
+   * `groupNotFound` if the object is missing, and ends when the object is removed or this host closes.
+   *
+   * ```ts
+   * for await (const balance of host.objects.bank.watch("acme", "balance", { args: ["ada"] })) console.log(balance);
+   * ```
+   */
+  watch<Name extends QueryName<Commands, Queries>>(
+    name: string,
+    query: Name,
+    ...options: [] extends CommandArguments<Queries[Name]>
+      ? [options?: WatchQueryOptions & { readonly args?: Readonly<CommandArguments<Queries[Name]>> }]
+      : [options: WatchQueryOptions & { readonly args: Readonly<CommandArguments<Queries[Name]>> }]
+  ): AsyncGenerator<CommandResult<Queries[Name]>, void>;
+  /**
+   * Handles the events of all objects of this kind, at least once each. Call it on every host: an object's handlers run on the host
+   * that leads it. The options apply to each object separately.
+   *
+   * ```ts
+   * host.objects.seats.handle({ booked: (booking, { name, key }) => console.log(name, booking, key) });
+   * ```
+   */
+  handle(handlers: EventHandlers<Events, ObjectEventContext>, options?: HandleOptions): EventHandling;
+  /**
+   * Resolves with the sorted names of all objects of this kind. It is linearizable, and wakes no object.
+   *
+   * ```ts
+   * for (const name of await host.objects.bank.list()) console.log(name);
+   * ```
+   */
+  list(options?: MachineAdminOptions): Promise<string[]>;
+  /**
+   * Removes an object with its state, timers, events and keys, like `host.removeGroup`. A later command creates a new object.
+   *
+   * ```ts
+   * await host.objects.bank.remove("acme");
+   * ```
+   */
+  remove(name: string, options?: MachineAdminOptions & { readonly force?: boolean }): Promise<void>;
+  /**
+   * Returns methods that inspect and repair an object. They need a replica on this host, and otherwise fail with the reason
+   * `noReplica`, and name the hosts that have one.
+   *
+   * ```ts
+   * console.log(await host.objects.seats.admin("hall-1").timers());
+   * ```
+   */
+  admin(name: string, options?: MachineAdminOptions): MachineAdmin<State>;
+}
+
+/** The result of `defineMachine`. Pass it in the `objects` option of a host, or as the `stateMachine` option of a node, a host or a simulated workload. */
 // biome-ignore lint/suspicious/noExplicitAny: a type without the last argument must accept a definition with any queries.
 export interface MachineDefinition<State, Commands, Events = Record<never, never>, Queries = any> {
   /** Creates an instance with the initial state. */
   (): DefinedMachine<State>;
+  /** Lets a host run the definition as a kind of object. */
+  readonly [KIND]: KindHooks<ObjectKind<State, Commands, Events, Queries>>;
   /**
    * Returns typed methods that replicate commands through a node. A client is cheap, so create one for a single call if that
    * call needs its own options.

@@ -8,7 +8,7 @@ import { describeThrown, Rejection } from "../values/errors.js";
 import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
-import type { Handler } from "../versioned/definition.js";
+import { type Handler, requireName } from "../versioned/definition.js";
 import type { VersionedMachine } from "../versioned/machine.js";
 import { barrierOf } from "./watch.js";
 
@@ -22,11 +22,17 @@ export class QueryTable implements NamedCalls {
   readonly #codec: MachineCodec;
   readonly #timeLimit: TimeLimit;
   readonly barrierOf = barrierOf;
+  /** The `this` of the queries. They are its own properties, so a query called `name` hides the object's name. */
+  readonly #self: object;
+  /** The name of the object whose query is running. */
+  #objectName: string | undefined;
 
   constructor(functions: Functions, codec: MachineCodec, timeLimit: TimeLimit) {
     this.#functions = functions;
     this.#codec = codec;
     this.#timeLimit = timeLimit;
+    const context = Object.defineProperty({}, "name", { get: () => requireName(this.#objectName) });
+    this.#self = Object.create(context, Object.getOwnPropertyDescriptors(Object.fromEntries(functions.queries)));
   }
 
   /** Bytes that name nothing are left to the state machine, which reports them in their result. */
@@ -62,7 +68,8 @@ export class QueryTable implements NamedCalls {
         // Only the last call counts.
         isRejected = false;
         try {
-          return query(state, ...args);
+          this.#objectName = machine.objectName;
+          return query.call(this.#self, state, ...args);
         } catch (error) {
           if (!(error instanceof Rejection)) throw error;
           isRejected = true;

@@ -4,7 +4,8 @@ import { detached } from "../../platform/process/async-context.js";
 import { executorOf, type MachineLeader } from "../../runtime/api/executor.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
-import { BOOLEAN, readOptions } from "../../runtime/api/option-rules.js";
+import { KIND, type ObjectKinds } from "../../runtime/api/object-kinds.js";
+import { BOOLEAN, readOption, readOptions, STRING } from "../../runtime/api/option-rules.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import type { MachineClient, MachineDefinition } from "../api/definition.js";
@@ -15,7 +16,7 @@ import { encodeAcknowledgement } from "../versioned/entries.js";
 import type { VersionedMachine } from "../versioned/machine.js";
 import { checkInteger } from "../versioned/options.js";
 import { pendingEvent, pendingTimer } from "../versioned/pending.js";
-import type { EventHandlers, MachineAdmin, PendingEvent, PendingTimer } from "../versioned/types.js";
+import type { EventHandlers, MachineAdmin, ObjectEventContext, PendingEvent, PendingTimer } from "../versioned/types.js";
 import { atTime, checkStartTime, MAX_TIME, TEST_STOPWATCH } from "./clock.js";
 import type { DeployOptions, TestMachine, TestMachineOptions } from "./types.js";
 
@@ -38,14 +39,16 @@ export function createTestMachine<State, Commands, Events>(
   definition: MachineDefinition<State, Commands, Events>,
   options: TestMachineOptions = {},
 ): TestMachine<State, Commands, Events> {
-  checkOptionNames("createTestMachine", options, ["now", "maxEntryBytes"]);
+  checkOptionNames("createTestMachine", options, ["name", "now", "maxEntryBytes"]);
+  const name = options.name == null ? undefined : readOption("name", STRING, options.name);
   const now = checkStartTime(options.now ?? Date.now());
   const [usualBytes, , maxBytes] = NUMERIC_OPTIONS.maxEntryBytes;
   const maxEntryBytes = checkInteger("maxEntryBytes", options.maxEntryBytes ?? usualBytes, 1024, maxBytes);
-  return detached(() => new MemoryMachine(definition, { now, maxEntryBytes, snapshot: [], migrate: true }));
+  return detached(() => new MemoryMachine(definition, { name, now, maxEntryBytes, snapshot: [], migrate: true }));
 }
 
 interface Start {
+  readonly name: string | undefined;
   readonly now: number;
   readonly maxEntryBytes: number;
   /** Empty for a new machine. */
@@ -68,8 +71,8 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
   #now: number;
   #index = 0;
 
-  constructor(definition: MachineDefinition<State, Commands, Events>, { now, maxEntryBytes, snapshot, migrate }: Start) {
-    const machine = instanceOf(definition);
+  constructor(definition: MachineDefinition<State, Commands, Events>, { name, now, maxEntryBytes, snapshot, migrate }: Start) {
+    const machine = instanceOf(definition, name);
     for (const [index, chunk] of snapshot.entries()) machine.restore(chunk, index === snapshot.length - 1);
     const { version } = machine.code;
     if (machine.header.version > version)
@@ -81,6 +84,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     this.#maxEntryBytes = maxEntryBytes;
     this.#leader = machine.lead({
       name: NAME,
+      objectName: name,
       maxEntryBytes,
       slices: {
         run(_limit, step) {
@@ -135,7 +139,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     return Array.from(events.items.values(), (item) => pendingEvent(definition.codec, item));
   }
 
-  async handle(handlers: EventHandlers<Events>): Promise<void> {
+  async handle(handlers: EventHandlers<Events, ObjectEventContext>): Promise<void> {
     const byName = checkHandlers(handlers);
     for (const { id, key, name, payload } of this.events()) {
       // An earlier handler may have dropped the event.
@@ -144,7 +148,14 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
       if (handler === undefined) throw invalid(`there is no handler for the event ${shown(name)}: pass one to handle`);
       const attempt = (this.#attempts.get(id) ?? 0) + 1;
       this.#attempts.set(id, attempt);
-      await detached(() => handler(payload as never, { key, attempt, signal: new AbortController().signal }));
+      const { objectName } = this.#machine;
+      const context = {
+        key,
+        attempt,
+        signal: new AbortController().signal,
+        ...(objectName !== undefined && { name: objectName }),
+      };
+      await detached(() => handler(payload as never, context));
       this.#execute(encodeAcknowledgement([id]));
       this.#attempts.delete(id);
     }
@@ -155,7 +166,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     options: DeployOptions = {},
   ): TestMachine<NextState, NextCommands, NextEvents> {
     const { migrate = true } = readOptions("deploy", { migrate: BOOLEAN }, options);
-    const start = { now: this.#now, maxEntryBytes: this.#maxEntryBytes, migrate };
+    const start = { name: this.#machine.objectName, now: this.#now, maxEntryBytes: this.#maxEntryBytes, migrate };
     return detached(() => new MemoryMachine(definition, { ...start, snapshot: [...this.#machine.snapshot()] }));
   }
 
@@ -215,9 +226,12 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
   }
 }
 
-function instanceOf(definition: () => object): VersionedMachine<object> {
+function instanceOf(
+  definition: (() => object) & Partial<ObjectKinds[string]>,
+  name: string | undefined,
+): VersionedMachine<object> {
   if (typeof definition !== "function") throw invalid(`the definition is ${shown(definition)}: pass the result of defineMachine`);
-  const machine = definition() as VersionedMachine<object>;
+  const machine = ((name === undefined ? undefined : definition[KIND]?.create(name)) ?? definition()) as VersionedMachine<object>;
   if (executorOf(machine) === undefined) throw invalid("a test machine needs the result of defineMachine");
   return machine;
 }

@@ -1,9 +1,11 @@
 /** The public types of `createTestMachine`. */
 import type { MachineClient, MachineDefinition } from "../api/definition.js";
-import type { EventHandlers, MachineAdmin, PendingEvent, PendingTimer } from "../versioned/types.js";
+import type { EventHandlers, MachineAdmin, ObjectEventContext, PendingEvent, PendingTimer } from "../versioned/types.js";
 
 /** Options of `createTestMachine`. */
 export interface TestMachineOptions {
+  /** The name of the object, which commands and queries read from `this.name`, and event handlers from their context. */
+  readonly name?: string | undefined;
   /** The time at which the clock starts, as a `Date`, an ISO 8601 string or milliseconds since 1970. Default: now. */
   readonly now?: Date | string | number | undefined;
   /** The limit on one command's changes and result, as for `openRaftNode`. Default 2 MiB. */
@@ -61,7 +63,7 @@ export interface TestMachine<State, Commands, Events = Record<never, never>> {
    * await machine.handle({ booked: ({ id }) => tickets.push(id) });
    * ```
    */
-  handle(handlers: EventHandlers<Events>): Promise<void>;
+  handle(handlers: EventHandlers<Events, ObjectEventContext>): Promise<void>;
   /**
    * Returns a machine that runs another definition on a copy of this machine's state, timers, events and clock. Throws if a migration
    * fails, or if the definition is older than the state. This machine is unaffected.

@@ -57,6 +57,10 @@ export function encodeFailure(message: string): Uint8Array {
   return joined(FAILURE, encoder.encode(message.slice(0, MAX_FAILURE_LENGTH)));
 }
 
+export function isSuccess(result: Uint8Array): boolean {
+  return result[0] === RESULT;
+}
+
 export function isFailure(result: Uint8Array): boolean {
   return result[0] === FAILURE;
 }

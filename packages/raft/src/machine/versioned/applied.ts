@@ -5,7 +5,7 @@ import type { Backlog } from "./backlog.js";
 import type { VersionedDefinition } from "./definition.js";
 import type { Header } from "./snapshot.js";
 
-export interface Applied extends Pick<Executor, "code" | "nextMigration" | "refusal"> {
+export interface Applied extends Pick<Executor, "code" | "nextMigration" | "objectName" | "refusal"> {
   readonly definition: VersionedDefinition;
   readonly header: Readonly<Header>;
   readonly tree: StateTree;

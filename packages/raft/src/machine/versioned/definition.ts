@@ -15,6 +15,7 @@ export type Handler = (state: unknown, ...args: unknown[]) => unknown;
 
 /** Receives what the running command does through `this`. */
 export interface CommandScope {
+  readonly objectName: string | undefined;
   version(): number;
   /** Returns the new item's ID. */
   add(backlog: BacklogName, delayMs: number, message: Uint8Array): number;
@@ -100,6 +101,9 @@ export class VersionedDefinition {
       get version(): number {
         return scope("version").version();
       },
+      get name(): string {
+        return requireName(scope("name").objectName);
+      },
       after: (delayMs: unknown, name: string, ...args: unknown[]): number => {
         if (typeof delayMs !== "number" || !(delayMs <= MAX_DELAY_MS))
           throw new RangeError(`the delay of a timer is ${shown(delayMs)}: it must be a number of milliseconds, up to 100 years`);
@@ -115,6 +119,14 @@ export class VersionedDefinition {
       },
     };
   }
+}
+
+/** The value of `this.name`. */
+export function requireName(objectName: string | undefined): string {
+  if (objectName !== undefined) return objectName;
+  throw new Error(
+    "this.name exists only in an object: put the definition in the option objects of openRaftHost, or pass name to createTestMachine",
+  );
 }
 
 function* mapped<Described>(items: Iterable<Item>, describe: (item: Item) => Described): Generator<Described, void> {

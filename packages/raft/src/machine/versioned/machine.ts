@@ -61,6 +61,7 @@ const CONVERT_FIRST =
 export class VersionedMachine<State extends object> implements DefinedMachine<State>, Applied, Executor, Rewritable {
   readonly definition: VersionedDefinition;
   readonly codec: MachineCodec;
+  readonly objectName: string | undefined;
   tree: StateTree;
   header: Header = { version: 0, stamp: 0, convertedAt: 0 };
   timers = new Backlog();
@@ -73,7 +74,8 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   /** Null before the first chunk of a snapshot. The chunks of a classic one are decoded together. */
   #restoring: RecordReader | Uint8Array[] | null = null;
 
-  constructor(definition: VersionedDefinition) {
+  constructor(definition: VersionedDefinition, objectName?: string) {
+    this.objectName = objectName;
     this.definition = definition;
     this.codec = definition.codec;
     this.code = { version: definition.versioning.version, allowed: definition.versioning.allowed };
@@ -184,7 +186,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
       usesContext = true;
       throw new Error("the state is not converted yet");
     };
-    const scope: CommandScope = { version: () => 1, add: refuse, remove: refuse, pending: refuse };
+    const scope: CommandScope = { objectName: this.objectName, version: () => 1, add: refuse, remove: refuse, pending: refuse };
     const values = decode(this.codec, args) as unknown[];
     const result = this.definition.within(scope, () => replay(this.tree, this.codec, name, (state) => command(state, ...values)));
     if (usesContext)

@@ -148,6 +148,10 @@ export class Scope implements CommandScope {
     return this.#own[backlog];
   }
 
+  get objectName(): string | undefined {
+    return this.#staged.applied.objectName;
+  }
+
   version(): number {
     this.hasReadVersion = true;
     return this.#staged.applied.header.version;

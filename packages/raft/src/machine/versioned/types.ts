@@ -50,6 +50,8 @@ export interface VersioningOptions<State, Events> {
 export interface CommandContext<Commands, Events> {
   /** The version of the state. It can be lower than the definition's `version`, for example with `holdAtVersion`. */
   readonly version: number;
+  /** The name of the object, without its kind. Reading it throws if the machine does not run as an object. */
+  readonly name: string;
   /**
    * Runs a command exactly once, after a delay, even across restarts and leader changes. Returns the timer's ID.
    *
@@ -223,9 +225,15 @@ export interface EventContext {
   readonly signal: PlatformAbortSignal;
 }
 
+/** The second argument of an object's event handler. */
+export interface ObjectEventContext extends EventContext {
+  /** The name of the object that has emitted the event, without its kind. */
+  readonly name: string;
+}
+
 /** A handler for each event. An event is handled once its handler has returned, or its promise has resolved. */
-export type EventHandlers<Events> = {
-  readonly [Name in keyof Events]: (payload: Events[Name], context: EventContext) => unknown;
+export type EventHandlers<Events, Context = EventContext> = {
+  readonly [Name in keyof Events]: (payload: Events[Name], context: Context) => unknown;
 };
 
 /** Options of `handle`. */

@@ -55,6 +55,8 @@ export interface MachineStatus {
 
 export interface Executor {
   readonly code: CodeVersion;
+  /** The name of the object that this instance belongs to, without its kind. Undefined for any other group or node. */
+  readonly objectName?: string | undefined;
   /** Why this member may neither run commands nor serve reads, or null if it may. */
   readonly refusal: string | null;
   /** The lowest version above the state's that has a migration, or that this code does not know. Infinity if there is no state yet. */
@@ -92,6 +94,8 @@ export interface LeaderContext {
   readonly name: string;
   /** True for a group of a host, which can be created in the middle of a deploy. */
   readonly isHosted?: boolean;
+  /** Present for an object, all of whose members run a release that has objects. */
+  readonly objectName?: string | undefined;
   readonly maxEntryBytes: number;
   /** Absent where user code cannot stall anything, as in offline tools. */
   readonly slices?: UserCodeSlices;

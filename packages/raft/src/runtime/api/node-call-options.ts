@@ -67,6 +67,7 @@ const NODE_CALL_OPTIONS = {
   createGroup: { ...REQUEST, members: listOf(STRING) },
   removeGroup: { ...REQUEST, force: BOOLEAN },
   locate: { ...REQUEST, refresh: BOOLEAN },
+  list: REQUEST,
   retire: { ...REQUEST, onProgress: FUNCTION },
   cancelRetirement: REQUEST,
   rebuildReplica: REQUEST,

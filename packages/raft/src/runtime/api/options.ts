@@ -124,7 +124,7 @@ export const ZONE: OptionRule = {
 
 export const OPTION_NAMES: readonly string[] = [...Object.keys(NON_NUMERIC_OPTIONS), ...Object.keys(NUMERIC_OPTIONS)];
 
-export const HOST_OPTION_NAMES = [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders", "placement"];
+export const HOST_OPTION_NAMES = [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders", "placement", "objects"];
 
 export const NEEDED =
   '{ id: "a", cluster: [{ name: "a", address: "127.0.0.1:7400" }], directory: "data/a", stateMachine: () => new Counter() }';
@@ -154,11 +154,22 @@ function checkText(field: string, value: unknown, part = ""): void {
 }
 
 /** Throws a RaftError unless `name` is a valid member name. `part` follows `field` in the message, as in "cluster: name". */
-export function checkName(field: string, name: string, part = ""): void {
+export function checkName(field: string, name: string, part = "", maxBytes = 64): void {
   checkText(field, name, part);
   const length = utf8Length(field, name, part);
-  if (length < 1 || length > 64)
-    throw invalidPart(field, part, name, `is "${name.slice(0, 80)}": a name must be 1 to 64 bytes of UTF-8, not ${length}`);
+  if (length < 1 || length > maxBytes)
+    throw invalidPart(
+      field,
+      part,
+      name,
+      `is "${name.slice(0, 80)}": a name must be 1 to ${maxBytes} bytes of UTF-8, not ${length}`,
+    );
+}
+
+export const MAX_GROUP_NAME_BYTES = 255;
+
+export function checkGroupName(name: string): void {
+  checkName("group", name, "", MAX_GROUP_NAME_BYTES);
 }
 
 /** The longest address that an encoded configuration can hold. */

@@ -20,10 +20,14 @@ export type ErrorReason =
   | "directoryBlocked"
   /** The data directory belongs to another cluster, whose ID is in `value`. */
   | "otherCluster"
-  /** `restoreGroup` was given the name of an existing group. */
+  /** `restoreGroup` was given the name of an existing group, or an object and a group without a kind have the same name. */
   | "groupExists"
-  /** The group was removed, or `removeGroup` was given the name of a group that does not exist. The name is in `value`. */
+  /** The group or object does not exist, or was removed. The group's name is in `value`. */
   | "groupNotFound"
+  /** No group or object can be created until an operator adds hosts, removes groups or raises `maxGroups`. */
+  | "clusterFull"
+  /** An object, or a group with a name of more than 64 bytes, cannot be created until every host has been upgraded. */
+  | "upgradePending"
   /** The host is not a member of the group. `host.locate` finds the hosts that are. */
   | "noReplica"
   /** Removing a host would leave groups without a quorum. Their names are in `value`. */

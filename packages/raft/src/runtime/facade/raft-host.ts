@@ -7,8 +7,9 @@ import { checkFactory } from "../api/machine-factory.js";
 import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeReadiness, NodeStatus, RaftNode } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
+import { type HostObjects, type ObjectKinds, readKinds } from "../api/object-kinds.js";
 import { BOOLEAN, readOption, STRING } from "../api/option-rules.js";
-import { checkName, checkNodeOptions, HOST_OPTION_NAMES, NEEDED } from "../api/options.js";
+import { checkGroupName, checkNodeOptions, HOST_OPTION_NAMES, NEEDED } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import { unexplained } from "../group/outcomes.js";
@@ -18,6 +19,7 @@ import { GroupHost, type GroupHostOptions } from "../host/group-host.js";
 import type { HoldWeakly } from "../host/lifecycle/foreign-nodes.js";
 import type { HostedGroup } from "../host/lifecycle/local-groups.js";
 import { MAX_GROUPS } from "../host/list/capacity.js";
+import { GroupList } from "../host/list/group-list.js";
 import type { GroupLocation } from "../host/locating/location.js";
 import { placementMetricsOf } from "../host/placement/metrics.js";
 import { type PlacementOptions, readPlacement } from "../host/placement/options.js";
@@ -27,6 +29,7 @@ import { contextsOf, type Disk, type Ports } from "../ports.js";
 import { runTask, type Task } from "../task.js";
 import { membershipApi } from "./membership-api.js";
 import { createNodeApi, nodeApiWith } from "./node-api.js";
+import { objectsApi } from "./objects-api.js";
 import { guardedChanges, type RetireOptions, retirementApi } from "./placement-api.js";
 import { promised, rejecting } from "./promised.js";
 import { ReplicaHook } from "./replica-hook.js";
@@ -39,12 +42,22 @@ const CLEANUP_MICROS = 2_000_000;
  * Options for `openRaftHost`. Limits and timeouts apply to each group separately, but the groups also share one budget for their
  * logs. `cluster` must be the same on every host.
  */
-export interface RaftHostOptions<Machine extends StateMachine = StateMachine> extends Omit<RaftNodeOptions, "stateMachine"> {
+export interface RaftHostOptions<Machine extends StateMachine = StateMachine, Kinds extends ObjectKinds = ObjectKinds>
+  extends Omit<RaftNodeOptions, "stateMachine"> {
   /**
-   * Creates an empty state machine for a group. A group's name can be reused after the group is removed, but its `id` never is,
+   * The kinds of object that `host.objects` serves: a result of `defineMachine` for each. The name of a kind is stored with its
+   * objects, so it must not change. It has up to 64 bytes, and no `/`. See docs/guides/objects.md.
+   *
+   * ```ts
+   * await using host = await openRaftHost({ id: "a", cluster, directory: "data/a", objects: { counter } });
+   * ```
+   */
+  readonly objects?: Kinds | undefined;
+  /**
+   * Creates an empty state machine for a group that is not an object. It is required without `objects`. A group's name can be reused after the group is removed, but its `id` never is,
    * so an on-disk state machine must include `id` in its path.
    */
-  readonly stateMachine: (group: string, id: number) => Machine;
+  readonly stateMachine?: ((group: string, id: number) => Machine) | undefined;
   /**
    * The heartbeat interval of an idle (quiescent) group, which uses no CPU time and sends no messages in between. A divergence
    * can take this long to show. It must be between ten times `electionTimeoutMs` and one hour, or 0 to disable quiescence.
@@ -52,8 +65,8 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine> ex
    */
   readonly idleHeartbeatMs?: number;
   /**
-   * The maximum number of groups in the cluster: 1 to 100,000, default 2,000. Beyond it, `createGroup` fails with `overloaded`, as it
-   * does if one of the new group's members already has 10,000 replicas.
+   * The maximum number of groups in the cluster: 1 to 100,000, including objects. Default 2,000, or 100,000 with `objects`. Beyond it,
+   * a creation fails with the reason `clusterFull`, as it does if one of the new group's members already has 10,000 replicas.
    */
   readonly maxGroups?: number;
   /**
@@ -111,7 +124,16 @@ export interface RaftHostStatus {
  * A process that runs many Raft groups. The groups share one data directory and write-ahead log, the connections to other hosts,
  * and failure detection. Creating or removing a group through any host takes effect on all hosts.
  */
-export interface RaftHost<Machine extends StateMachine = StateMachine> extends AsyncDisposable {
+export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds extends ObjectKinds = Record<never, never>>
+  extends AsyncDisposable {
+  /**
+   * An `ObjectKind` for each kind in the option `objects`. Its calls work on any host.
+   *
+   * ```ts
+   * await host.objects.counter("acme").add(5);
+   * ```
+   */
+  readonly objects: HostObjects<Kinds>;
   /** Creates a group unless one with this name exists, and resolves with the group's node on this host. It waits for a removal of that name. */
   createGroup(name: string, options?: CreateGroupOptions): Promise<RaftNode<Machine>>;
   /**
@@ -167,7 +189,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   locate(name: string, options?: LocateOptions): Promise<GroupLocation | null>;
   /**
-   * Calls `hook` for every running replica on this host, and for each one that arrives later. The hook may be async, and may
+   * Calls `hook` for every running replica on this host, and for each one that arrives later, except those of objects. The hook may be async, and may
    * return a cleanup: a function, or a disposable object such as the result of `machine.handle`. The cleanup runs when the
    * replica leaves or fails, or the host closes. An error in either becomes a warning. Returns a function that removes the hook,
    * and resolves when its cleanups have ended.
@@ -264,11 +286,18 @@ export function createGroupHost<Machine extends StateMachine>(
   newRaft?: GroupHostOptions<Machine>["newRaft"],
 ): GroupHost<Machine> {
   checkOptionNames("openRaftHost", options, HOST_OPTION_NAMES, NEEDED);
-  checkFactory(options.stateMachine);
-  const { stateMachine, idleHeartbeatMs = 60_000, maxGroups = 2000, balanceLeaders, placement: _placement, ...rest } = options;
+  const kinds = readKinds(options.objects);
+  if (kinds.size === 0 || options.stateMachine != null) checkFactory(options.stateMachine);
+  const {
+    stateMachine,
+    idleHeartbeatMs = 60_000,
+    maxGroups = kinds.size > 0 ? MAX_GROUPS : 2000,
+    balanceLeaders,
+    ...others
+  } = options;
+  const { objects: _objects, placement: _placement, ...rest } = others;
   const placement = readPlacement(options.placement);
-  // This factory is never called, because the state machine of group 0 is the group registry.
-  const node = checkNodeOptions({ ...rest, stateMachine: () => stateMachine("", 0) }, "openRaftHost");
+  const node = checkNodeOptions({ ...rest, stateMachine: () => new GroupList() }, "openRaftHost");
   const min = 10 * node.electionTimeoutMs;
   if (!Number.isSafeInteger(idleHeartbeatMs) || (idleHeartbeatMs !== 0 && (idleHeartbeatMs < min || idleHeartbeatMs > 3_600_000)))
     throw invalid(
@@ -281,7 +310,8 @@ export function createGroupHost<Machine extends StateMachine>(
   return new GroupHost<Machine>(
     {
       node: { ...node, clusterToken: token },
-      newMachine: stateMachine,
+      newMachine: stateMachine ?? undefined,
+      kinds,
       idleHeartbeatMicros: idleHeartbeatMs * 1000,
       maxGroups,
       holdWeakly,
@@ -297,11 +327,11 @@ export function createGroupHost<Machine extends StateMachine>(
  * Wraps a `GroupHost` in the promise-based `RaftHost` interface. `locate` finds a backup file, and `onMistake` also
  * receives the warnings about the program's own calls.
  */
-export function createHostApi<Machine extends StateMachine>(
+export function createHostApi<Machine extends StateMachine, Kinds extends ObjectKinds = Record<never, never>>(
   host: GroupHost<Machine>,
   locate?: (file: string) => { readonly disk: Disk; readonly name: string },
   onMistake?: (message: string) => void,
-): RaftHost<Machine> {
+): RaftHost<Machine, Kinds> {
   const root = createNodeApi(host.root);
   const { detached } = contextsOf(host.root.clock);
   const nodes = new WeakMap<Group<Machine>, RaftNode<Machine>>();
@@ -328,12 +358,17 @@ export function createHostApi<Machine extends StateMachine>(
 
   host.onRemoved = (done) => (hooks.size === 0 ? done() : void detached(() => cleanUp(host.root, [...hooks])).then(done));
 
-  function onReplica(hook: Parameters<RaftHost<Machine>["onReplica"]>[0]): () => Promise<void> {
+  function onReplica(hook: Parameters<RaftHost<Machine>["onReplica"]>[0], kind?: string): () => Promise<void> {
     if (typeof hook !== "function")
       throw invalid(`the hook is ${shown(hook)}: pass a function, such as (node) => machine.handle(node, handlers)`);
-    const running = new ReplicaHook({ host, hook, apiOf: (node) => apiOf({ node }), warn });
+    const running = new ReplicaHook({ host, kind, hook, apiOf: (node) => apiOf({ node }), warn });
     hooks.add(running);
     return () => running.close().then(() => void hooks.delete(running));
+  }
+
+  function group(name: string): RaftNode<Machine> | null {
+    const found = host.find(readOption("the name", STRING, name));
+    return found === null ? null : apiOf(found);
   }
 
   function metrics(options?: { readonly groups?: readonly string[] }): string {
@@ -359,16 +394,7 @@ export function createHostApi<Machine extends StateMachine>(
   }
 
   return {
-    createGroup: async (name, options) => {
-      const { members, timeoutMs, signal } = optionsOf("createGroup", options);
-      const repeated = members?.find((member, index) => members.indexOf(member) < index);
-      if (repeated !== undefined) throw invalidValue("members", members, `it repeats ${shown(repeated)}, so list each host once`);
-      return apiOf(
-        await promised<HostedGroup<Machine>>(host.root, signal, (settle) =>
-          host.create(name, members ?? null, timeoutMs, settle),
-        ),
-      );
-    },
+    createGroup: async (name, options) => apiOf(await createGroup(host, name, options)),
     restoreGroup: (name, file) =>
       new Promise((resolve, reject) =>
         detached(() =>
@@ -379,23 +405,21 @@ export function createHostApi<Machine extends StateMachine>(
         ),
       ),
     removeGroup: async (name, options) => {
-      checkName("group", name);
+      checkGroupName(name);
       const { timeoutMs, signal, force } = optionsOf("removeGroup", options);
       await promised<true>(host.root, signal, (settle) => host.remove(name, { timeoutMs, force }, settle));
     },
     rebuildReplica: async (group, name, options) => {
-      checkName("group", group);
+      checkGroupName(group);
       readOption("the host's name", STRING, name);
       const { timeoutMs, signal } = optionsOf("rebuildReplica", options);
       await promised<true>(host.root, signal, (settle) => host.rebuilds.rebuild(group, name, timeoutMs, settle));
     },
-    group: (name) => {
-      const found = host.find(readOption("the name", STRING, name));
-      return found === null ? null : apiOf(found);
-    },
-    route: (name) => createRoute(host, name),
+    group,
+    route: (name) => createRoute(host, readOption("the name", STRING, name)),
     locate: (name, options) => locateGroup(host, name, options),
-    onReplica,
+    onReplica: (hook) => onReplica(hook),
+    objects: objectsApi({ host, group, onReplica }) as HostObjects<Kinds>,
     readiness,
     membership: membershipApi(host.root, host.changeHosts),
     status: () => ({ host: root.status(), groups: describeGroups(host, closing !== null), placement: host.placer.status() }),
@@ -406,6 +430,19 @@ export function createHostApi<Machine extends StateMachine>(
     close: rejecting(close),
     [Symbol.asyncDispose]: () => close(),
   };
+}
+
+function createGroup<Machine extends StateMachine>(
+  host: GroupHost<Machine>,
+  name: string,
+  options: CreateGroupOptions | undefined,
+): Promise<HostedGroup<Machine>> {
+  const { members, timeoutMs, signal } = optionsOf("createGroup", options);
+  const repeated = members?.find((member, index) => members.indexOf(member) < index);
+  if (repeated !== undefined) throw invalidValue("members", members, `it repeats ${shown(repeated)}, so list each host once`);
+  if (!host.hasStateMachine)
+    throw invalid("createGroup needs the option stateMachine: set it, or create an object by calling one of its commands");
+  return promised<HostedGroup<Machine>>(host.root, signal, (settle) => host.create(name, members ?? null, timeoutMs, settle));
 }
 
 async function locateGroup<Machine extends StateMachine>(

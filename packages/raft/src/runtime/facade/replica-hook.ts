@@ -10,6 +10,8 @@ import { type Timer, Timers } from "../timers.js";
 
 export interface HookParts<Machine extends StateMachine> {
   readonly host: GroupHost<Machine>;
+  /** The hook runs for the objects of this kind, or else for the groups without one. */
+  readonly kind: string | undefined;
   readonly hook: (node: RaftNode<Machine>, name: string) => unknown;
   readonly apiOf: (group: Group<Machine>) => RaftNode<Machine>;
   readonly warn: (message: string) => void;
@@ -48,6 +50,7 @@ export class ReplicaHook<Machine extends StateMachine> {
   }
 
   readonly #changed = (group: Group, isPresent: boolean): void => {
+    if (group.kind !== this.#parts.kind) return;
     this.#changes.push([group as Group<Machine>, isPresent]);
     this.#schedule();
   };

@@ -2,7 +2,6 @@
 import { invalid } from "../api/given-options.js";
 import type { ProposeOptions, ProposeResult } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
-import { readOption, STRING } from "../api/option-rules.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { GroupHost } from "../host/group-host.js";
 import type { GroupRecord } from "../host/lifecycle/group-files.js";
@@ -59,8 +58,12 @@ export function routeOptionsOf(call: "at" | "a route's call", given: RouteOption
   });
 }
 
-export function createRoute<Machine extends StateMachine>(host: GroupHost<Machine>, name: string): GroupRoute<Machine> {
-  readOption("the name", STRING, name);
+/** With `kind`, the group is an object, which a command creates. */
+export function createRoute<Machine extends StateMachine>(
+  host: GroupHost<Machine>,
+  name: string,
+  kind?: string,
+): GroupRoute<Machine> {
   const { routing, root } = host;
 
   // A command runs no user code here, and only schedules work, so it need not be detached from its caller's async context.
@@ -69,14 +72,14 @@ export function createRoute<Machine extends StateMachine>(host: GroupHost<Machin
     return promisedInPlace<ProposeResult>(signal, (settle) => {
       // The caller may reuse its buffer at once, but a later attempt needs the bytes.
       const message = command instanceof Uint8Array ? new Uint8Array(command) : command;
-      const call = routing.submit({ name, operation: "command", message, caller, timeoutMs }, settle);
+      const call = routing.submit({ name, kind, operation: "command", message, caller, timeoutMs }, settle);
       return call && ((code) => call.giveUp(code));
     });
   }
 
   const query: RoutedQuery = (message, { signal, timeoutMs }, watch) =>
     promised(root, signal, (settle) => {
-      const request = { name, operation: "query", message, caller: "", timeoutMs } as const;
+      const request = { name, kind, operation: "query", message, caller: "", timeoutMs } as const;
       const call = routing.submit({ ...request, ...watch }, (error, result, record) =>
         settle(error, result && record && { ...result, record }),
       );

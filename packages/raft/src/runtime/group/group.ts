@@ -84,6 +84,8 @@ export interface GroupParts<Machine extends StateMachine> {
   readonly number?: number;
   /** The name that a host's user gave the group. */
   readonly name?: string;
+  /** The kind of an object. */
+  readonly kind?: string | undefined;
   /**
    * The group's initial configuration, which must be the same on every node. Null means the cluster's initial members
    * (process/static-bootstrap.ts).
@@ -102,6 +104,7 @@ export interface GroupParts<Machine extends StateMachine> {
 export class Group<Machine extends StateMachine = StateMachine> implements GroupContext<Machine> {
   readonly number: number;
   readonly name: string | null;
+  readonly kind: string | undefined;
   readonly founding: Configuration | null;
   readonly hostProcess: GroupProcess;
   readonly newMachine: () => Machine;
@@ -164,12 +167,13 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   constructor(
     hostProcess: GroupProcess,
-    { number = GROUP, name, founding = null, newMachine, newRaft, isForeign = false, host }: GroupParts<Machine>,
+    { number = GROUP, name, kind, founding = null, newMachine, newRaft, isForeign = false, host }: GroupParts<Machine>,
   ) {
     this.hostProcess = hostProcess;
     this.timers = new Timers(hostProcess.clock);
     this.number = number;
     this.name = name ?? null;
+    this.kind = kind;
     this.founding = founding;
     this.#isForeign = isForeign;
     this.#host = host ?? null;

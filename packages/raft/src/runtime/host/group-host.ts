@@ -14,6 +14,7 @@ import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
 import type { NodeEvent } from "../api/node.js";
+import type { KindHooks } from "../api/object-kinds.js";
 import type { NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { Group, type HostServices } from "../group/group.js";
@@ -55,6 +56,8 @@ import { GroupLocator } from "./locating/group-locator.js";
 import { GroupSurveys } from "./locating/group-surveys.js";
 import { knownGroup, locateByName } from "./locating/locate-call.js";
 import type { GroupLocation } from "./locating/location.js";
+import { lacksKind, nameOfObject } from "./objects/names.js";
+import { findObject } from "./objects/object-finder.js";
 import type { PlacementOptions } from "./placement/options.js";
 import { Placer } from "./placement/placer.js";
 import type { Unmoved } from "./placement/status.js";
@@ -70,7 +73,9 @@ const HAND_OVERS_MICROS = 8_000_000;
 export interface GroupHostOptions<Machine extends StateMachine> {
   /** The options for every group, including the names and addresses of the processes. */
   readonly node: NodeOptions;
-  readonly newMachine: (group: string, id: number) => Machine;
+  /** For the groups without a kind. Undefined if the host has only objects. */
+  readonly newMachine: ((group: string, id: number) => Machine) | undefined;
+  readonly kinds: ReadonlyMap<string, KindHooks>;
   /** The heartbeat interval of an idle group. 0 disables quiescence. */
   readonly idleHeartbeatMicros: Micros;
   readonly maxGroups: number;
@@ -93,6 +98,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   /** Group 0. */
   readonly root: Root;
   readonly census = new GroupCensus();
+  readonly kinds: ReadonlyMap<string, KindHooks>;
   readonly surveys: GroupSurveys;
   readonly locator: GroupLocator;
   readonly routing: Routing;
@@ -131,6 +137,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   constructor(options: GroupHostOptions<Machine>, ports: Ports) {
     this.#options = options;
     this.#ports = ports;
+    this.kinds = options.kinds;
     this.#process = new ProcessResources(options.node, ports, this.#processCallbacks());
     this.#services = this.#groupCallbacks();
     const root = this.#newRoot();
@@ -148,6 +155,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       markers,
       newNode: (record, isForeign) => this.#newNode(record, isForeign),
       holdWeakly: options.holdWeakly ?? holdStrongly,
+      kinds: options.kinds,
     });
     const confirmations = new RemovalConfirmations(root);
     const onRemoved = (through: Index): void => confirmations.confirm(through);
@@ -176,7 +184,11 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.farewell = new Farewell(root, () => this.routing.lastCallAt);
     this.surveys = new GroupSurveys(this);
     this.locator = new GroupLocator(this, this.surveys);
-    this.routing = new Routing(this, { locator: this.locator, knownGroup: (name) => knownGroup(root, local, name) });
+    this.routing = new Routing(this, {
+      locator: this.locator,
+      knownGroup: (name) => knownGroup(root, local, name),
+      findObject: (...request) => findObject({ root, calls: this.#calls, kinds: this.kinds }, ...request),
+    });
     const capacity = new Capacity(this, options.maxGroups);
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
     this.placer = placer;
@@ -315,11 +327,11 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   }
 
   #newNode(record: GroupRecord, isForeign: boolean): Group<Machine> {
-    const { group: number, name, founding } = record;
-    const newMachine = (): Machine => this.#options.newMachine(name, number);
+    const { group: number, name, kind, founding } = record;
+    const newMachine = (): Machine => this.#newMachine(record);
     const newRaft = this.#options.newRaft?.bind(null, number);
     const host = this.#services;
-    const node = new Group<Machine>(this.#process, { number, name, founding, newMachine, newRaft, isForeign, host });
+    const node = new Group<Machine>(this.#process, { number, name, kind, founding, newMachine, newRaft, isForeign, host });
     node.proposals.meters.totals = this.census.commands;
     node.onEvent = (event) => this.onGroupEvent?.(record, event);
     node.onFailure = (reason) => {
@@ -330,10 +342,26 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     return node;
   }
 
+  /** `Machine` does not describe an object's machine, but the program gets that only if it asks for the group by its name. */
+  #newMachine(record: GroupRecord): Machine {
+    const { group, name, kind } = record;
+    const { newMachine, kinds } = this.#options;
+    if (kind === undefined && newMachine !== undefined) return newMachine(name, group);
+    if (kind === undefined) throw new Error("this group is not an object, so the host needs the option stateMachine");
+    const hooks = kinds.get(kind);
+    if (hooks === undefined) throw new Error(lacksKind(kind));
+    return hooks.create(nameOfObject(record)) as Machine;
+  }
+
+  /** Whether this host can run groups that are not objects. */
+  get hasStateMachine(): boolean {
+    return this.#options.newMachine !== undefined;
+  }
+
   /** Opens group 0, which reads the directory and creates a node for each group in it, and then opens those nodes. */
   open(done: (error: Error | null) => void): void {
     this.root.open((error) => {
-      if (error === null) this.#reconciler.postponeForDescriptors();
+      if (error === null) this.#reconciler.dropUnusableNodes();
       const known = [...this.groups];
       if (error !== null) {
         for (const { node } of known) node.close(() => undefined);

@@ -1,6 +1,7 @@
 /** What the parts of a host may read of it, and how they name its groups and hosts in messages. */
 import { invariant } from "../../core/invariants.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
+import type { KindHooks } from "../api/object-kinds.js";
 import type { Group } from "../group/group.js";
 import { memberName } from "../member-id.js";
 import { perform, type Task } from "../task.js";
@@ -33,6 +34,8 @@ export interface HostView {
   /** The groups that this host has opened. */
   readonly groups: Iterable<{ readonly node: Group }>;
   readonly census: GroupCensus;
+  /** The option `objects`. */
+  readonly kinds: ReadonlyMap<string, KindHooks>;
   /** The node of a group that this host has opened. */
   nodeOf(group: number): Group | undefined;
   /** What this host knew of each group that it has closed as a former member. */
@@ -101,6 +104,11 @@ export function sendToHost({ hostProcess }: Root, to: MemberId, note: HostNote):
 /** The duration of `count` election timeouts. */
 export function electionTimeouts(root: Root, count: number): Micros {
   return count * root.options.electionTimeoutMs * 1000;
+}
+
+/** The `timeoutMs` of a step that must end by `expiresAt`. */
+export function msUntil({ clock }: Root, expiresAt: Micros): number {
+  return Math.max(1, (expiresAt - clock.now()) / 1000);
 }
 
 /** Waits for a heartbeat interval, or until group 0 stops. A loop must check for that, or it would spin. */

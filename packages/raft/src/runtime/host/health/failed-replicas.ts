@@ -13,7 +13,10 @@ export function failedReplicasOf(host: HostView): readonly FailedReplica[] {
     const cause = host.refusalOf(number) ?? failure;
     return cause === null ? [] : [{ name: name ?? "", failure: cause }];
   });
-  const unstarted = Array.from(host.unstarted, ({ group, name }) => ({ name, failure: host.startFailureOf(group) ?? "" }));
+  // A deploy that adds a kind is no failure.
+  const unstarted = [...host.unstarted]
+    .filter(({ kind }) => kind === undefined || host.kinds.has(kind))
+    .map(({ group, name }) => ({ name, failure: host.startFailureOf(group) ?? "" }));
   return [...stopped, ...unstarted];
 }
 

@@ -22,7 +22,7 @@ export class HostWarnings {
   /** The current warnings for a group's status. Group 0 reports those of all groups. */
   of(subject: Group): readonly string[] {
     const { root } = this.#host;
-    const ofHost = subject === root ? [this.#lackOfDescriptors(), this.#failedReplicas()] : [];
+    const ofHost = subject === root ? [this.#lackOfDescriptors(), this.#failedReplicas(), this.#missingKinds()] : [];
     return [this.#formerHostsIn(subject), this.#unfinishedRestoresIn(subject), ...ofHost].filter((warning) => warning !== null);
   }
 
@@ -81,6 +81,13 @@ export class HostWarnings {
     const failed = failedReplicasOf(this.#host).filter(({ failure }) => failure !== LACKS_DESCRIPTORS);
     if (failed.length === 0) return null;
     return `this host has a failed replica of ${groupsText(failed.map(({ name }) => name))}: fix the cause and restart this host, or use host.rebuildReplica`;
+  }
+
+  #missingKinds(): string | null {
+    const objects = [...this.#host.unstarted].filter(({ kind }) => kind !== undefined && !this.#host.kinds.has(kind));
+    if (objects.length === 0) return null;
+    const kinds = [...new Set(objects.map(({ kind }) => JSON.stringify(kind)))].sort().join(", ");
+    return `this host does not run its replicas of ${groupsText(objects.map(({ name }) => name))}, because its option objects lacks ${kinds}: finish the deploy, or remove those objects`;
   }
 
   #unfinishedRestoresIn(subject: Group): string | null {

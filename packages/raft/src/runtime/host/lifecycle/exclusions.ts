@@ -97,7 +97,9 @@ export class Exclusions<Machine extends StateMachine> {
   #silentGroups(): readonly number[] {
     const { phases, local } = this.#parts;
     const stopped = [...local.all].filter(({ node }) => node.hasStopped).map(({ record }) => record.group);
-    return [...phases.groupsIn("closed", "retrying", "lacksDescriptors"), ...stopped].filter((group) => this.#isSilent(group));
+    return [...phases.groupsIn("closed", "retrying", "lacksDescriptors", "lacksKind"), ...stopped].filter((group) =>
+      this.#isSilent(group),
+    );
   }
 
   /** Rule 1. A group that has nothing left to delete does not count. */
@@ -105,7 +107,7 @@ export class Exclusions<Machine extends StateMachine> {
     const { phases, local } = this.#parts;
     if (local.tombstones.get(group)?.data === "deleted") return false;
     const { is } = phases.of(group);
-    if (is === "closed" || is === "retrying" || is === "lacksDescriptors") return true;
+    if (is === "closed" || is === "retrying" || is === "lacksDescriptors" || is === "lacksKind") return true;
     const hosted = local.get(group);
     return (is === "open" || is === "reopening") && hosted?.state === "open" && hosted.node.hasStopped;
   }

@@ -5,7 +5,7 @@
  * The file is durable before the group sends its first message, and is the first thing to go when the group is removed
  * (removal-markers.ts). Startup therefore knows every group whose votes are in the log, without asking any peer.
  *
- * File: magic u32, format u16, length u32, crc32c u32, then name text, configuration blob. Format 2 marks a group that is closed
+ * File: magic u32, format u16, length u32, crc32c u32, then the record (see `writeGroup`). Format 2 marks a group that is closed
  * (group-closer.ts), and continues with its report: lastIndex u64, lastTerm u64, and the two lists of voters. Format 3 is for a group
  * that has a tombstone (group-eraser.ts), and continues with the tombstone, the state of the data u8, and an optional report. Every start
  * of a group first rewrites its file without a report, so a group that may have run again is never taken for closed.
@@ -15,6 +15,8 @@ import { ByteReader, type ByteWriter, DecodeError, decoding } from "../../../cor
 import type { Configuration } from "../../../core/membership/configuration.js";
 import { decodeConfiguration, encodeConfiguration } from "../../../core/membership/configuration-codec.js";
 import type { Index } from "../../../core/types.js";
+import { encodeUtf8 } from "../../../core/utf8.js";
+import { MAX_GROUP_NAME_BYTES } from "../../api/options.js";
 import { crc32c } from "../../crc32c.js";
 import { encodeChecked, PREFIX_BYTES } from "../../log/checked-fields.js";
 import { GROUP } from "../../log/group-log.js";
@@ -29,26 +31,43 @@ import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
 import type { GroupReport, Tombstone } from "../../wire/notes.js";
 import { TOMBSTONE } from "../../wire/payload.js";
 
-export interface GroupRecord {
+export interface GroupName {
+  /** A unique name of 1 to 255 bytes. */
+  readonly name: string;
+  /** Present only for an object, whose name starts with it and a slash (../objects/names.ts). */
+  readonly kind?: string | undefined;
+}
+
+export interface GroupRecord extends GroupName {
   /** The number of the group, which is never reused. */
   readonly group: number;
-  /** A unique name of 1 to 64 bytes. */
-  readonly name: string;
   /** The group's initial configuration. */
   readonly founding: Configuration;
 }
 
-/** Encodes a group record, as used in files, commands and snapshots of the group list. */
-export function writeGroup(writer: ByteWriter, { name, founding }: Omit<GroupRecord, "group">): void {
+/**
+ * Encodes a group record, as used in files, commands and snapshots of the group list: name text, configuration blob. The record of an
+ * object starts with an empty text, which no group has as its name.
+ */
+export function writeGroup(writer: ByteWriter, { name, kind, founding }: Omit<GroupRecord, "group">): void {
+  if (kind !== undefined) writer.text("");
   writer.text(name);
   writer.blob(encodeConfiguration(founding));
 }
 
 export function readGroup(reader: ByteReader, group: number, decode = decodeConfiguration): GroupRecord {
-  const name = reader.text(64);
+  const first = reader.text(MAX_GROUP_NAME_BYTES);
+  const name = first === "" ? reader.text(MAX_GROUP_NAME_BYTES) : first;
   const founding = decode(reader.blob());
   if (founding === null) throw new DecodeError(`lists no members for group ${name}`);
-  return { group, name, founding };
+  if (first !== "") return { group, name, founding };
+  if (name.indexOf("/") < 1) throw new DecodeError(`has no kind in the name of the object ${name}`);
+  return { group, name, founding, kind: name.slice(0, name.indexOf("/")) };
+}
+
+/** Whether release 0.13.0 would skip the creation of this group (../format-gate.ts). */
+export function needsNewFormats({ name, kind }: GroupName): boolean {
+  return kind !== undefined || (encodeUtf8(name)?.length ?? 0) > 64;
 }
 
 const MAGIC = 0x50555247;

@@ -49,6 +49,8 @@ export type Phase =
   | ({ readonly is: "retrying" } & Start)
   /** Its on-disk state machine was closed again, and waits for file descriptors (descriptor-reserve.ts). */
   | ({ readonly is: "lacksDescriptors" } & Start)
+  /** It is an object of a kind that this process does not have, so it never starts. Its data stays as it is. */
+  | ({ readonly is: "lacksKind" } & Start)
   /** Startup has found its file and given it a node, but the list has not reached it yet. */
   | { readonly is: "openUnlisted" }
   /** It was closed, and its new node has not loaded the log. The group stays here if that fails. */
@@ -66,15 +68,16 @@ const NEXT_PHASES: Readonly<Record<PhaseName, readonly PhaseName[]>> = {
   absent: ["needed", "stored", "queued", "openUnlisted", "closedUnlisted"],
   needed: ["queued", "absent"],
   stored: ["queued", "absent"],
-  queued: ["writingFile", "retrying", "closed", "absent"],
+  queued: ["writingFile", "retrying", "lacksKind", "closed", "absent"],
   writingFile: ["loading", "retrying", "closed", "absent"],
   loading: ["open", "reopening", "queued", "lacksDescriptors", "absent"],
   reopening: ["open", "closed", "absent"],
   retrying: ["queued", "closed", "absent"],
   lacksDescriptors: ["queued", "closed", "absent"],
+  lacksKind: ["closed", "absent"],
   // A restore loads its group a second time. Startup gives every stored group a node before it knows which lack descriptors.
-  openUnlisted: ["open", "loading", "lacksDescriptors", "absent"],
-  open: ["loading", "lacksDescriptors", "closed", "absent"],
+  openUnlisted: ["open", "loading", "lacksDescriptors", "lacksKind", "absent"],
+  open: ["loading", "lacksDescriptors", "lacksKind", "closed", "absent"],
   // A tombstone replaces the report.
   closed: ["queued", "closed", "absent"],
   closedUnlisted: ["closed", "queued", "absent"],
@@ -155,7 +158,7 @@ export function isStarting(phase: Phase): phase is Extract<Phase, Start> {
  * no file, whereas too little would leave the file of a removed group behind.
  */
 export function onDiskIn(phase: Phase): OnDisk {
-  if (phase.is === "queued" && phase.failure === null) return phase.hadOnDisk;
+  if ((phase.is === "queued" && phase.failure === null) || phase.is === "lacksKind") return phase.hadOnDisk;
   if (phase.is === "absent" || phase.is === "needed") return "nothing";
   return phase.is === "stored" ? "leftovers" : "file";
 }

@@ -85,6 +85,20 @@ export class GroupStarter<Machine extends StateMachine> {
     else this.#postpone(hosted, startOfStored(hosted.record));
   }
 
+  /** Returns true if the group is an object that this host cannot run. */
+  skipIfKindIsMissing(start: Start): boolean {
+    const failure = this.#parts.local.missingKindOf(start.record);
+    if (failure !== null) this.#parts.phases.enter(start.record.group, { ...start, is: "lacksKind", failure });
+    return failure !== null;
+  }
+
+  /** Startup gives every stored group a node, because the log must be checked for all of them. */
+  dropIfKindIsMissing(hosted: HostedGroup<Machine>): void {
+    if (!this.skipIfKindIsMissing(startOfStored(hosted.record))) return;
+    this.#parts.local.forget(hosted);
+    hosted.node.close(() => undefined);
+  }
+
   /** Returns once none of these groups is in a batch, which writes its file and adds it to the directory. */
   *awaitBatchOf(groups: readonly number[]): Task<void> {
     if (this.#batch.some(({ group }) => groups.includes(group)))

@@ -12,6 +12,7 @@ import { Timers } from "../../timers.js";
 import type { GroupCensus } from "../health/group-census.js";
 import { listOf, ownIdOf, type Root } from "../host-view.js";
 import { standInId } from "../list/stand-in.js";
+import { lacksKind } from "../objects/names.js";
 import { ForeignNodes, type HoldWeakly } from "./foreign-nodes.js";
 import { type GroupRecord, isEmptied, markerFileOf, type StoredTombstone } from "./group-files.js";
 import { type GroupPhases, OPEN } from "./group-phases.js";
@@ -46,6 +47,7 @@ interface Parts<Machine extends StateMachine> {
   readonly markers: RemovalMarkers;
   readonly newNode: NewNode<Machine>;
   readonly holdWeakly: HoldWeakly;
+  readonly kinds: ReadonlyMap<string, unknown>;
 }
 
 export class LocalGroups<Machine extends StateMachine> {
@@ -104,6 +106,11 @@ export class LocalGroups<Machine extends StateMachine> {
 
   isForeign(record: GroupRecord): boolean {
     return !this.#byNumber.has(record.group) && !this.startsAsMember(record);
+  }
+
+  /** Why this host cannot run an object, or null if it can, or the group is not an object. */
+  missingKindOf({ kind }: GroupRecord): string | null {
+    return kind === undefined || this.#parts.kinds.has(kind) ? null : lacksKind(kind);
   }
 
   /** False if the group's node is `joining` until it has loaded its log. */
@@ -193,6 +200,8 @@ export class LocalGroups<Machine extends StateMachine> {
 
   /** Tells a closed group's on-disk state machine to delete its storage. If that takes long, it throws, and a later call has the result. */
   *destroyMachine(record: GroupRecord): Task<void> {
+    // An object has no storage of its own, and this host may lack its kind.
+    if (record.kind !== undefined) return;
     // The group was removed, which the list has yet to show after a restart. The same storage may now belong to its successor.
     if (this.#byName.has(record.name)) return;
     if (!this.#destructions.has(record.group)) yield* perform((resume) => this.#beginDestruction(record, () => resume(null)));
@@ -229,6 +238,7 @@ export class LocalGroups<Machine extends StateMachine> {
 
   /** Whether the on-disk state machine of a group that is not running has data that `destroyMachine` would leave. */
   keepsStoredData(record: GroupRecord): boolean {
+    if (record.kind !== undefined) return false;
     const { loader } = this.#parts.newNode(record, true);
     try {
       return loader.keepsStoredData();

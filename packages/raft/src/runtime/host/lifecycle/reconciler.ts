@@ -5,7 +5,7 @@
  * it, and group-remover.ts does the rest. group-closer.ts closes the groups that have moved away, and exclusions.ts has their data
  * deleted.
  *
- * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `postponeForDescriptors` follow in either order.
+ * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `dropUnusableNodes` follow in either order.
  */
 import { invariant } from "../../../core/invariants.js";
 import type { Index } from "../../../core/types.js";
@@ -60,7 +60,7 @@ export class Reconciler<Machine extends StateMachine> {
   readonly #reopenings = new Reopenings();
   /** The groups that are being removed, and that are stopped once they have loaded their logs. */
   readonly #stoppedLater = new Set<number>();
-  /** The nodes for whose state machines startup had no file descriptors, until `postponeForDescriptors`. */
+  /** The nodes for whose state machines startup had no file descriptors, until `dropUnusableNodes`. */
   #shortOfDescriptors: Group[] = [];
   /** The list at the last review, and how far it had been applied. Null before the first review. */
   #reviewed: { readonly list: GroupList; readonly through: Index } | null = null;
@@ -114,8 +114,9 @@ export class Reconciler<Machine extends StateMachine> {
     return closed;
   }
 
-  /** Call this once group 0 is open, and before the other groups are opened. It takes away the nodes that lack descriptors. */
-  postponeForDescriptors(): void {
+  /** Call this once group 0 is open, and before the other groups are opened. It takes away the nodes that cannot run. */
+  dropUnusableNodes(): void {
+    for (const hosted of [...this.#parts.local.all]) this.#starter.dropIfKindIsMissing(hosted);
     for (const { number } of this.#shortOfDescriptors.splice(0)) this.#starter.postponeAtStartup(number);
   }
 
@@ -215,12 +216,13 @@ export class Reconciler<Machine extends StateMachine> {
     const next = phaseAfter(step, phase, record);
     if (step === "remove") this.#reopenings.forget(group);
     if (next !== phase) this.#phases.enter(group, next);
+    if (next.is === "queued") this.#starter.skipIfKindIsMissing(next);
     return step;
   }
 
   /** The number of groups that this host is about to give a node. */
   get backlog(): number {
-    return this.#phases.count("queued", "writingFile", "retrying", "lacksDescriptors");
+    return this.#phases.count("queued", "writingFile", "retrying", "lacksDescriptors", "lacksKind");
   }
 
   /** Why the data of a group cannot be deleted, or the group cannot be started or reopened. */
@@ -231,7 +233,7 @@ export class Reconciler<Machine extends StateMachine> {
 
   /** The groups whose last attempt to start has failed. */
   *unstarted(): Iterable<GroupRecord> {
-    for (const start of this.#phases.startsIn("queued", "writingFile", "loading", "retrying", "lacksDescriptors"))
+    for (const start of this.#phases.startsIn("queued", "writingFile", "loading", "retrying", "lacksDescriptors", "lacksKind"))
       if (start.failure !== null) yield start.record;
   }
 

@@ -1,5 +1,5 @@
 /**
- * Refuses a new group if the cluster or one of its members is full. Only `createGroup` and `restoreGroup` are refused, and only for a
+ * Refuses a new group if the cluster or one of its members is full. Only creations and restores are refused, and only for a
  * new name: a replica that exists is always opened, because its group may need it for a quorum.
  *
  * A creation counts from when this host proposes it (pending-creations.ts). Other hosts count it only once they have applied it, so
@@ -16,6 +16,11 @@ import { type EndCreation, PendingCreations } from "./pending-creations.js";
 export const MAX_GROUPS = 100_000;
 /** Beyond this, a host that loses a peer can no longer hold its elections in time. */
 export const MAX_REPLICAS = 10_000;
+
+/** Unlike an overload, this does not pass by itself. */
+export function clusterFull(message: string): RaftError {
+  return notExecuted("overloaded", message, { retry: "never", reason: "clusterFull" });
+}
 
 interface Subject {
   readonly root: Root;
@@ -58,7 +63,7 @@ export class Capacity {
     const total = existing + unlisted;
     if (total < this.#maxGroups) return null;
     const including = unlisted === 0 ? "" : `, including ${unlisted} whose creation is in progress`;
-    return notExecuted("overloaded", `there are already ${total} groups (maxGroups)${including}: remove one, or raise the limit`);
+    return clusterFull(`there are already ${total} groups (maxGroups)${including}: remove one, or raise the limit`);
   }
 
   /** A host's load is its replicas, as this host counts its own or the others last reported, plus the pending creations on it. */
@@ -78,8 +83,7 @@ export class Capacity {
       placementOf(this.#host.root) === null
         ? "pass other hosts in members, add hosts, or move or remove groups"
         : "add hosts, or remove groups";
-    return notExecuted(
-      "overloaded",
+    return clusterFull(
       `${hostsText(full)} already ${full.length === 1 ? "has" : "have"} ${MAX_REPLICAS} replicas, the limit of a host: ${remedy}`,
     );
   }

@@ -3,17 +3,19 @@ import { type Configuration, isPlaceholder, NO_CONFIGURATION } from "../../../co
 import type { Index, MemberId, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import { invalid } from "../../api/given-options.js";
-import { checkName } from "../../api/options.js";
+import { checkGroupName } from "../../api/options.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../../group/outcomes.js";
 import { deadline, submitProposal, submitRead } from "../../group/requests.js";
 import { call, runTask } from "../../task.js";
 import { isBeingRemoved } from "../departures/marks.js";
 import type { FormatGate } from "../format-gate.js";
-import { listOf, type Root, started } from "../host-view.js";
+import { listOf, msUntil, type Root, started } from "../host-view.js";
+import { type GroupName, needsNewFormats } from "../lifecycle/group-files.js";
 import type { HostedGroup, LocalGroups } from "../lifecycle/local-groups.js";
+import { nameTaken } from "../objects/names.js";
 import type { Placer } from "../placement/placer.js";
-import type { Capacity } from "./capacity.js";
+import { type Capacity, clusterFull } from "./capacity.js";
 import { decodeOutcome, encodeBeginRemoval, encodeCreate, encodeFree, encodeRemove, type ListOutcome } from "./group-list.js";
 import type { RemovalConfirmations } from "./removal-confirmations.js";
 import type { Interruption, Removals } from "./removals.js";
@@ -73,30 +75,42 @@ export class GroupCalls<Machine extends StateMachine> {
     settle: Settle<HostedGroup<Machine>>,
   ): GiveUp | null {
     try {
-      checkName("group", name);
+      checkGroupName(name);
     } catch (error) {
       return settleNow(settle, error as RaftError);
     }
     const root = this.#root;
     const expiresAt = deadline(root, timeoutMs);
     const steps = new Steps();
-    const remainingMs = (): number => this.#msUntil(expiresAt);
-    const proposeAndOpen = (leftMs: number | undefined): GiveUp | null => {
-      const initial = this.#initialConfigurationOf(name, members);
-      if (initial instanceof RaftError) return settleNow(settle, initial);
-      return this.addToList(name, initial, initial.voters, leftMs, (error, listed) => {
-        // This host's list now includes the retirement, so the next choice avoids that host.
-        if (error?.reason === "hostRetiring") steps.start(() => proposeAndOpen(remainingMs()));
-        else if (listed === null) settle(error, null);
+    return steps.start(() =>
+      this.add({ name }, members, expiresAt, (error, listed) => {
+        const record = listed === null ? undefined : listOf(started(root)).get(listed.group);
+        if (listed === null) settle(error, null);
+        else if (record?.kind !== undefined) settle(nameTaken(record), null);
         else steps.start(() => this.#parts.local.waiters.whenOpen(listed.group, expiresAt, "executed", settle));
+      }),
+    );
+  }
+
+  /** Chooses the initial members of a group, as for `create`, and adds it to the list. */
+  add(group: GroupName, members: readonly string[] | null, expiresAt: Micros, settle: Settle<Listed>): GiveUp {
+    const root = this.#root;
+    const steps = new Steps();
+    const propose = (): GiveUp | null => {
+      const initial = this.#initialConfigurationOf(group.name, members);
+      if (initial instanceof RaftError) return settleNow(settle, initial);
+      return this.addToList(group, initial, initial.voters, this.#msUntil(expiresAt), (error, listed) => {
+        // This host's list now includes the retirement, so the next choice avoids that host.
+        if (error?.reason === "hostRetiring") steps.start(propose);
+        else settle(error, listed);
       });
     };
     const knowsHosts = root.running !== null && root.running.raft.configuration.voters.length > 0;
-    if (knowsHosts) return steps.start(() => proposeAndOpen(timeoutMs));
+    if (knowsHosts) return steps.start(propose);
     // The cluster is still bootstrapping, or this host has not been admitted yet. Once a read succeeds here, the hosts are known.
     return steps.start(() =>
-      submitRead(root, "linearizable", timeoutMs, (error) => {
-        if (error === null) steps.start(() => proposeAndOpen(remainingMs()));
+      submitRead(root, "linearizable", this.#msUntil(expiresAt), (error) => {
+        if (error === null) steps.start(propose);
         else settle(new RaftError(error.code, `the members of the cluster are not known yet: ${error.message}`, error), null);
       }),
     );
@@ -104,37 +118,48 @@ export class GroupCalls<Machine extends StateMachine> {
 
   /** Adds a group to the list, unless its name is there. It will need a replica on each of `hosts`. A removal of that name is awaited. */
   addToList(
-    name: string,
+    group: GroupName,
     initial: Configuration,
     hosts: readonly MemberId[],
     timeoutMs: number | undefined,
     settle: Settle<Listed>,
   ): GiveUp | null {
-    const { capacity, local, removals } = this.#parts;
+    const { name, kind } = group;
+    const expiresAt = deadline(this.#root, timeoutMs);
+    const steps = new Steps();
+    const repeat = (error: RaftError | null): void => {
+      if (error !== null) settle(error, null);
+      else steps.start(() => this.addToList(group, initial, hosts, this.#msUntil(expiresAt), settle));
+    };
+    if (!this.#parts.formats.isOpen && needsNewFormats(group))
+      return steps.start(() =>
+        this.#learnIfMarked(expiresAt, (error, isMarked) => repeat(isMarked === false ? upgradePending(group) : error)),
+      );
+    const { capacity, local } = this.#parts;
     const list = listOf(this.#root);
     // After a restart, a group can be open before the list has it.
     const isKnown = (list !== "notStarted" && list.isTaken(name)) || local.find(name) !== null;
     const endCreation = isKnown ? capacity.reserveExisting(name) : capacity.reserve(name, hosts);
     if (endCreation instanceof RaftError) return settleNow(settle, endCreation);
-    const expiresAt = deadline(this.#root, timeoutMs);
-    const steps = new Steps();
-    const repeatOnceFree = (group: number): GiveUp =>
-      removals.whenFreed(group, expiresAt, (interruption) => {
-        if (interruption === null)
-          return void steps.start(() => this.addToList(name, initial, hosts, this.#msUntil(expiresAt), settle));
-        const message = `the group "${name}" cannot be created until its removal has finished: ${this.#explain(interruption, group)}`;
-        settle(notExecuted(interruption, message), null);
-      });
     return steps.start(() =>
-      this.#propose(encodeCreate(name, initial), timeoutMs, (error, applied) => {
+      this.#propose(encodeCreate(name, initial, kind), timeoutMs, (error, applied) => {
         endCreation(error);
         if (applied?.outcome === "made" || applied?.outcome === "exists")
           settle(null, { group: applied.group, isNew: applied.outcome === "made" });
-        else if (applied?.outcome === "removing") steps.start(() => repeatOnceFree(applied.group));
+        else if (applied?.outcome === "removing") steps.start(() => this.awaitRemoval(name, applied.group, expiresAt, repeat));
         else if (applied?.outcome === "hostRetiring") settle(retiringHost(name), null);
         else settle(error ?? numbersUsedUp(name), null);
       }),
     );
+  }
+
+  /** Waits until a group that is being removed has given up its name. */
+  awaitRemoval(name: string, group: number, expiresAt: Micros, done: (error: RaftError | null) => void): GiveUp {
+    return this.#parts.removals.whenFreed(group, expiresAt, (interruption) => {
+      if (interruption === null) return done(null);
+      const message = `the group "${name}" cannot be created until its removal has finished: ${this.#explain(interruption, group)}`;
+      done(notExecuted(interruption, message));
+    });
   }
 
   #initialConfigurationOf(name: string, members: readonly string[] | null): Configuration | RaftError {
@@ -147,8 +172,7 @@ export class GroupCalls<Machine extends StateMachine> {
         "members cannot be set, because the cluster has the option placement, and chooses each group's hosts: remove members",
         { reason: "placed", option: "members" },
       );
-    if (placed?.length === 0)
-      return notExecuted("overloaded", "no host can take a new group: add a host, or cancel a retirement");
+    if (placed?.length === 0) return clusterFull("no host can take a new group: add a host, or cancel a retirement");
     const chosen = known.filter((each) =>
       members === null
         ? (placed ?? voters).includes(each.id) && !isBeingRemoved(this.#root, each.id)
@@ -233,7 +257,7 @@ export class GroupCalls<Machine extends StateMachine> {
       },
       (error, isMarked) => finish(error as RaftError | null, isMarked),
     );
-    return (code) => finish(notExecuted(code, "the signal was aborted before the removal began"), null);
+    return (code) => finish(notExecuted(code, "the signal was aborted before the list of groups was changed"), null);
   }
 
   get #lastRemoval(): Index {
@@ -246,7 +270,7 @@ export class GroupCalls<Machine extends StateMachine> {
   }
 
   #msUntil(expiresAt: Micros): number {
-    return Math.max(1, (expiresAt - this.#root.clock.now()) / 1000);
+    return msUntil(this.#root, expiresAt);
   }
 
   #propose(command: Uint8Array, timeoutMs: number | undefined, settle: Settle<Applied>): GiveUp | null {
@@ -257,7 +281,7 @@ export class GroupCalls<Machine extends StateMachine> {
 }
 
 /** Directs the abort of a call to its current step. Each step starts the next one from its callback. */
-class Steps {
+export class Steps {
   #current: { giveUp: GiveUp | null } | null = null;
 
   /** Returns the `GiveUp` of the whole call. */
@@ -279,6 +303,12 @@ export function retiringHost(name: string): RaftError {
   return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "elsewhere", reason: "hostRetiring" });
 }
 
+function upgradePending({ name, kind }: GroupName): RaftError {
+  const what = kind === undefined ? `the group "${name}", whose name has more than 64 bytes,` : `the object "${name}"`;
+  const message = `${what} cannot be created while a host may run release 0.13.0: upgrade all hosts, and start or remove those that are down`;
+  return new RaftError("outdated", message, { outcome: "not-executed", retry: "now", reason: "upgradePending" });
+}
+
 function unfinishedRemoval(name: string, code: RaftError["code"], why: string): RaftError {
   const message = `the removal of the group "${name}" has begun, but the group may still acknowledge writes: ${why}`;
   return new RaftError(code, message, {
@@ -288,5 +318,5 @@ function unfinishedRemoval(name: string, code: RaftError["code"], why: string): 
 }
 
 function numbersUsedUp(name: string): RaftError {
-  return notExecuted("overloaded", `the group "${name}" cannot be created: all group numbers are used up`);
+  return clusterFull(`the group "${name}" cannot be created: all group numbers are used up`);
 }

@@ -8,10 +8,10 @@
  *
  * A group that is being removed (removals.ts) is no longer listed: only its name stays taken, until the group is *freed*.
  *
- * Commands: kind u8 (1 create, 2 remove at once, 4 begin to remove), name text, and for create the configuration as a blob; kind u8
+ * Commands: kind u8 (1 create, 2 remove at once, 4 begin to remove), and the name as text, or for create a record (`writeGroup`); kind u8
  * (3 place), and a `PlacementAt`; or kind u8 (5 free), and a u32 for each group. Result: outcome u8, group u32.
  * Kind 8 (mark) has a `RemovalMark`, and kind 9 (unmark) the index of one as a u64. In a snapshot, kind 8 has both.
- * Each snapshot chunk: the list's index u64, count u32, then for each group: group u32, name text, configuration blob. Once a
+ * Each snapshot chunk: the list's index u64, count u32, then for each group: group u32, and its record. Once a
  * placement has been recorded, the first chunk ends with a `PlacementAt`. A chunk of any other state has `SECTION` and the kind u8 of
  * the command that creates that state after the index, and exists only if there is such state. Kind 4 continues with count and groups.
  */
@@ -21,6 +21,7 @@ import { invariant } from "../../../core/invariants.js";
 import type { Configuration } from "../../../core/membership/configuration.js";
 import { decodeConfiguration, MAX_MEMBERS } from "../../../core/membership/configuration-codec.js";
 import type { Index, MemberId } from "../../../core/types.js";
+import { MAX_GROUP_NAME_BYTES } from "../../api/options.js";
 import type { CommittedEntry, StateMachine } from "../../api/state-machine.js";
 import { flag, listOf, oneOf, optional, struct, text, u8, u64 } from "../../wire/fields.js";
 import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
@@ -106,10 +107,10 @@ export function encodePlacement(revision: Index, placement: Placement | null): U
   return writer.finish();
 }
 
-export function encodeCreate(name: string, founding: Configuration): Uint8Array {
+export function encodeCreate(name: string, founding: Configuration, kind?: string): Uint8Array {
   const writer = new ByteWriter();
   writer.u8(CREATE);
-  writeGroup(writer, { name, founding });
+  writeGroup(writer, { name, kind, founding });
   return writer.finish();
 }
 
@@ -250,6 +251,10 @@ export class GroupList implements StateMachine {
     return this.#byName.get(name) ?? null;
   }
 
+  findRemoving(name: string): GroupRecord | null {
+    return this.#removingByName.get(name) ?? null;
+  }
+
   apply(entries: readonly CommittedEntry[]): readonly Uint8Array[] {
     return entries.map(({ index, data }) => {
       this.knownThrough = index;
@@ -282,7 +287,7 @@ export class GroupList implements StateMachine {
   }
 
   #remove(index: Index, kind: number, reader: ByteReader): Uint8Array {
-    const name = reader.text(64);
+    const name = reader.text(MAX_GROUP_NAME_BYTES);
     reader.end();
     const removing = this.#removingByName.get(name);
     if (removing !== undefined) return encodeOutcome("removing", removing.group);

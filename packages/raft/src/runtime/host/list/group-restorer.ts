@@ -1,7 +1,7 @@
 /** Takes `restoreGroup` through its steps: creating an empty group, filling it (fill-group.ts), and opening it again. */
 import type { MemberRecord } from "../../../core/membership/configuration.js";
 import { RaftError } from "../../api/errors.js";
-import { checkName } from "../../api/options.js";
+import { checkGroupName } from "../../api/options.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { deadline, submitRead } from "../../group/requests.js";
 import type { SavedState } from "../../group/snapshots/backup-file.js";
@@ -48,7 +48,7 @@ export class GroupRestorer<Machine extends StateMachine> {
   /** Returns once the group serves, with this host as its only voter. */
   *#restoreHere(name: string, state: SavedState): Task<HostedGroup<Machine>> {
     const { root, local, reconciler, placer } = this.#parts;
-    checkName("group", name);
+    checkGroupName(name);
     if (this.#restoring.has(name))
       throw refused("invalidArgument", `the group "${name}" is already being restored: await that call`);
     this.#restoring.add(name);
@@ -86,7 +86,7 @@ export class GroupRestorer<Machine extends StateMachine> {
   /** Replaces the group of an interrupted restore, which may hold a part of another backup. */
   *#createEmpty(name: string, own: MemberRecord): Task<number> {
     const { calls } = this.#parts;
-    const { group, isNew } = yield* call<Listed>((done) => calls.addToList(name, standInFor(own), [own.id], undefined, done));
+    const { group, isNew } = yield* call<Listed>((done) => calls.addToList({ name }, standInFor(own), [own.id], undefined, done));
     if (isNew) return group;
     const hosted = yield* this.#opened(group);
     if (!awaitsRestore(hosted.node))

@@ -10,7 +10,15 @@ import { RaftError, type RaftErrorCode } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { ErrorReason } from "../../api/structured-error.js";
-import { groupRemoved, notExecuted, unexplained, unknownOutcome, WHO_IS_UP } from "../../group/outcomes.js";
+import {
+  type GiveUp,
+  groupRemoved,
+  notExecuted,
+  type Settle,
+  unexplained,
+  unknownOutcome,
+  WHO_IS_UP,
+} from "../../group/outcomes.js";
 import { submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import type { Timer, Timers } from "../../timers.js";
@@ -18,6 +26,8 @@ import type { RoutedError, RoutedReply, RoutedRequest, Seen } from "../../wire/r
 import { electionTimeouts, isRemoved, ownIdOf, type Root } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import type { GroupLocator } from "../locating/group-locator.js";
+import { nameTaken, type ObjectName } from "../objects/names.js";
+import type { Found } from "../objects/object-finder.js";
 import type { Attempt, AttemptOwner, Attempts } from "./attempts.js";
 import type { Candidates } from "./candidates.js";
 import { routedErrorOf } from "./incoming-calls.js";
@@ -46,12 +56,16 @@ export interface CallParts {
   readonly replicas: LocalReplicas;
   /** The group of this name, unless only a linearizable read of the list can tell. */
   readonly knownGroup: (name: string) => GroupRecord | null;
+  /** Finds an object that is not known, and creates it for a command (../objects/object-finder.ts). */
+  readonly findObject: (object: ObjectName, command: Uint8Array | null, expiresAt: Micros, settle: Settle<Found>) => GiveUp;
   /** Called once for each call. */
   readonly ended: (call: Call, error: RaftError | null, result: ProposeResult | null) => void;
 }
 
 export interface CallRequest {
   readonly name: string;
+  /** Present for a call through `host.objects`. */
+  readonly kind?: string | undefined;
   readonly operation: RoutedRequest["operation"];
   readonly message: Uint8Array;
   readonly caller: string;
@@ -102,14 +116,36 @@ export class Call implements AttemptOwner {
   }
 
   start(now: Micros): void {
-    const { name, previous } = this.request;
+    const { name, kind, previous } = this.request;
     this.record = previous?.record ?? this.#parts.knownGroup(name);
+    if (kind !== undefined && this.record?.kind !== kind) return this.#findObject({ name, kind });
     if (this.record !== null) return this.#next(this.record, now);
     this.#lookUp((record) => {
       this.record = record;
       if (record === null) this.#finish(noSuchGroup(name), null);
       else this.#next(record, this.#parts.root.clock.now());
     });
+  }
+
+  /** The search ends by the deadline, and its own error says best what it was waiting for. */
+  #findObject(object: ObjectName): void {
+    const { root, findObject } = this.#parts;
+    const { operation, message } = this.request;
+    this.#deadline?.cancel();
+    this.#deadline = null;
+    this.#tried = NOBODY;
+    this.#located = null;
+    let isOver = false;
+    const giveUp = findObject(object, operation === "command" ? message : null, this.#expiresAt, (error, found) => {
+      isOver = true;
+      this.#abandonLookup = null;
+      if (this.#isSettled) return;
+      if (found === null || "result" in found) return this.#finish(error, found);
+      if (found.kind !== object.kind) return this.#finish(nameTaken(found), null);
+      this.record = found;
+      this.#next(found, root.clock.now());
+    });
+    if (!isOver) this.#abandonLookup = () => giveUp("aborted");
   }
 
   /** Reads the group list linearizably. */
@@ -126,11 +162,14 @@ export class Call implements AttemptOwner {
 
   /**
    * The call has not run, and its group is gone. It never passes to a successor, which may belong to somebody else. This host's list
-   * may have lagged, however, so only a majority of the hosts can say that there is no such group.
+   * may have lagged, however, so only a majority of the hosts can say that there is no such group. An object is identified by its name
+   * alone, so its call starts over.
    */
   #groupIsRemoved(name: string): void {
     if (this.#kind === "watch") return this.#finish(groupRemoved(name), null);
     this.#step?.cancel();
+    const { kind } = this.request;
+    if (kind !== undefined) return this.#findObject({ name, kind });
     this.#lookUp((successor) => this.#finish(successor === null ? groupRemoved(name) : replaced(name), null));
   }
 

@@ -44,7 +44,7 @@ export class Routing {
   #unacknowledged: Set<MemberId> | null = null;
   #onDrained: (() => void) | null = null;
 
-  constructor(host: ReplicaView, { locator, knownGroup }: Pick<CallParts, "knownGroup" | "locator">) {
+  constructor(host: ReplicaView, finding: Pick<CallParts, "findObject" | "knownGroup" | "locator">) {
     const { root } = host;
     const candidates = new Candidates(host);
     const replicas = new LocalReplicas(host);
@@ -54,7 +54,7 @@ export class Routing {
     this.#quotas = new Quotas(root.options, 1);
     const attempts = new Attempts(root, this.#outbox, candidates);
     const timers = new Timers(root.clock, root.hostProcess.passes ?? root.clock);
-    this.#parts = { root, timers, locator, candidates, attempts, replicas, knownGroup, ended: this.#ended };
+    this.#parts = { root, timers, candidates, attempts, replicas, ...finding, ended: this.#ended };
     root.whenStopped.add(() => {
       const { state, failure } = root;
       for (const call of this.#calls) call.giveUp(state === "failed" || state === "removed" ? state : "closed", failure);

@@ -1,0 +1,96 @@
+/** Builds `host.objects`. The host provides a `KindPort` for each kind, and the kind's definition adds the typed calls. */
+import { RaftError } from "../api/errors.js";
+import { shown } from "../api/given-options.js";
+import type { RaftNode } from "../api/node.js";
+import { optionsOf } from "../api/node-call-options.js";
+import type { StateMachine } from "../api/state-machine.js";
+import { deadline, submitRead } from "../group/requests.js";
+import type { GroupHost } from "../host/group-host.js";
+import { msUntil } from "../host/host-view.js";
+import type { GroupLocation } from "../host/locating/location.js";
+import { groupOfObject, nameOfObject, nameTaken, noSuchObject } from "../host/objects/names.js";
+import { promised } from "./promised.js";
+import { createRoute, type GroupRoute, type RouteOptions } from "./route.js";
+
+type RequestOptions = Pick<RouteOptions, "signal" | "timeoutMs">;
+
+/** What a host does for one kind. Every `name` is that of an object, without its kind. */
+export interface KindPort {
+  /** A route whose commands create the object. */
+  route(name: string): GroupRoute;
+  /** Resolves with this host's replica. */
+  replica(name: string, options: RequestOptions): Promise<RaftNode>;
+  /** Like `host.onReplica`, for the objects of this kind. */
+  onReplica(hook: (node: RaftNode, name: string) => unknown): () => Promise<void>;
+  list(options?: RequestOptions): Promise<string[]>;
+  remove(name: string, options?: RequestOptions & { readonly force?: boolean }): Promise<void>;
+}
+
+interface Parts<Machine extends StateMachine> {
+  readonly host: GroupHost<Machine>;
+  readonly group: (name: string) => RaftNode | null;
+  readonly onReplica: (hook: (node: RaftNode, name: string) => unknown, kind: string) => () => Promise<void>;
+}
+
+export function objectsApi<Machine extends StateMachine>(parts: Parts<Machine>): object {
+  const kinds = Array.from(parts.host.kinds, ([kind, hooks]) => [kind, hooks.bind(portOf(parts, kind) as never)] as const);
+  return Object.freeze(Object.fromEntries(kinds));
+}
+
+function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<Machine>, kind: string): KindPort {
+  const { root } = host;
+
+  /** An object that is being removed still exists, because it may acknowledge writes. */
+  async function list(options?: RequestOptions): Promise<string[]> {
+    const { timeoutMs, signal } = optionsOf("list", options);
+    const names = await promised<string[]>(root, signal, (settle) =>
+      submitRead(root, "linearizable", timeoutMs, (error, groups) => {
+        const records = groups && [...groups.groups, ...groups.removing.values()];
+        settle(error, records?.filter((record) => record.kind === kind).map(nameOfObject) ?? null);
+      }),
+    );
+    return names.sort();
+  }
+
+  /** Resolves with the name of the object's group, if the object exists. */
+  function existing(name: string, { timeoutMs, signal }: RequestOptions): Promise<string> {
+    const object = groupOfObject(kind, name);
+    return promised<string>(root, signal, (settle) =>
+      submitRead(root, "linearizable", timeoutMs, (error, groups) => {
+        const record = groups?.find(object.name) ?? groups?.findRemoving(object.name) ?? null;
+        if (record === null) settle(error ?? noSuchObject(object), null);
+        else if (record.kind === kind) settle(null, record.name);
+        else settle(nameTaken(record), null);
+      }),
+    );
+  }
+
+  async function remove(name: string, given?: Parameters<KindPort["remove"]>[1]): Promise<void> {
+    const options = optionsOf("removeGroup", given);
+    const expiresAt = deadline(root, options.timeoutMs);
+    const found = await existing(name, options);
+    const removal = { force: options.force, timeoutMs: msUntil(root, expiresAt) };
+    await promised<true>(root, options.signal, (settle) => host.remove(found, removal, settle));
+  }
+
+  async function replica(name: string, options: RequestOptions): Promise<RaftNode> {
+    const found = await existing(name, options);
+    const location = await promised<GroupLocation | "absent">(root, options.signal, (settle) =>
+      host.locate(found, false, options.timeoutMs, settle),
+    );
+    if (location === "absent") throw noSuchObject({ name: found, kind });
+    const { local, voters } = location;
+    const node = local ? group(found) : null;
+    if (node !== null) return node;
+    const message = `admin needs a replica of the object ${shown(found)}: call it on one of the hosts ${voters.join(", ")}`;
+    throw new RaftError("notLeader", message, { outcome: "not-executed", retry: "elsewhere", reason: "noReplica" });
+  }
+
+  return {
+    route: (name) => createRoute(host, groupOfObject(kind, name).name, kind),
+    replica,
+    onReplica: (hook) => onReplica((node, name) => hook(node, nameOfObject({ name })), kind),
+    list,
+    remove,
+  };
+}

@@ -1,0 +1,48 @@
+/** An object is a group named `KIND/NAME`, whose record in the group list has that kind. */
+import { RaftError } from "../../api/errors.js";
+import { invalidValue, shown } from "../../api/given-options.js";
+import { readOption, STRING } from "../../api/option-rules.js";
+import { checkGroupName, MAX_GROUP_NAME_BYTES } from "../../api/options.js";
+import type { GroupName } from "../lifecycle/group-files.js";
+
+export interface ObjectName extends GroupName {
+  readonly kind: string;
+}
+
+/** Throws a RaftError if `name` is invalid. */
+export function groupOfObject(kind: string, name: string): ObjectName {
+  if (readOption("the object's name", STRING, name) === "") throw invalidValue("the object's name", name, "it must not be empty");
+  const group = `${kind}/${name}`;
+  // A character takes at most three bytes, so most names need not be encoded.
+  if (3 * group.length > MAX_GROUP_NAME_BYTES) checkGroupName(group);
+  return { name: group, kind };
+}
+
+/** The name by which a program calls an object. */
+export function nameOfObject({ name }: GroupName): string {
+  return name.slice(name.indexOf("/") + 1);
+}
+
+/** The error for a call that expects an object and has found a group without a kind, or the reverse. */
+export function nameTaken({ name, kind }: GroupName): RaftError {
+  const message =
+    kind === undefined
+      ? `the group ${shown(name)} is not an object, but belongs to stateMachine: call it through host.route, or use another name`
+      : `the group ${shown(name)} is an object: call it through host.objects, or use another name`;
+  return new RaftError("invalidArgument", message, {
+    outcome: "not-executed",
+    retry: "never",
+    reason: "groupExists",
+    value: name,
+  });
+}
+
+export function noSuchObject({ name }: ObjectName): RaftError {
+  const message = `there is no object ${shown(name)}: only a command creates an object`;
+  return new RaftError("closed", message, { outcome: "not-executed", retry: "never", reason: "groupNotFound", value: name });
+}
+
+/** Why a host does not run its replica of an object. */
+export function lacksKind(kind: string): string {
+  return `the option objects lacks the kind ${shown(kind)}: deploy code that has it`;
+}

@@ -1,0 +1,289 @@
+/** The rules of `host.objects`, one scenario each. test/sim/groups/object-promises.slow.test.ts checks them under random faults. */
+import { describe, expect, test } from "vitest";
+import { CommandError, defineMachine, Rejection } from "../../../../src/index.js";
+import { MAX_GROUPS } from "../../../../src/runtime/host/list/capacity.js";
+import { createTestMachine } from "../../../../src/testing.js";
+import { counter } from "../fleet.js";
+import { KINDS, ObjectHosts, org, user } from "./object-hosts.js";
+
+const MISSING = { reason: "groupNotFound", outcome: "not-executed" };
+const PLACED = { options: { placement: { replicas: 3 } } };
+
+describe("the first command", () => {
+  test("creates one object, however many hosts send it", async () => {
+    const world = new ObjectHosts("abcde", PLACED);
+    const results = await world.settled(Promise.all(Array.from("abcdeabcde", (at) => world.on(at).objects.org("acme").open(at))));
+    expect(results.sort((a, b) => a - b)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+    expect(
+      world
+        .on("a")
+        .status()
+        .groups.map(({ name }) => name),
+    ).toEqual(["org/acme"]);
+  });
+
+  test("creates nothing if it throws, and neither does a query or a watch", async () => {
+    const world = new ObjectHosts("abc");
+    const { org } = world.on("a").objects;
+    const rejection = await world.settled(
+      org("acme")
+        .assign("t", "ada")
+        .catch((error: unknown) => error),
+    );
+    expect(rejection).toBeInstanceOf(Rejection);
+    expect(rejection).toMatchObject({ message: "no such ticket", details: { org: "acme" } });
+    await expect(world.settled(org("acme").crash())).rejects.toThrow(CommandError);
+    await expect(world.settled(org("acme").tickets())).rejects.toMatchObject({ ...MISSING, value: "org/acme" });
+    await expect(world.settled(org.watch("acme", "tickets").next())).rejects.toMatchObject(MISSING);
+    await expect(world.settled(org.remove("acme"))).rejects.toMatchObject(MISSING);
+    await expect(world.settled(org.admin("acme").timers())).rejects.toMatchObject(MISSING);
+    expect(await world.settled(org.list())).toEqual([]);
+  });
+
+  test("is not judged by the initial state on a host that has not heard of the object", async () => {
+    const world = new ObjectHosts("abc");
+    world.kill("c");
+    await world.settled(world.on("a").objects.org("acme", { timeoutMs: 20_000 }).open("t"));
+    world.start("c");
+    world.until("c is open", () => world.at("c").opened);
+    const { org } = world.on("c").objects;
+    expect(world.on("c").group("org/acme")).toBeNull();
+    const calls = [org("acme").assign("t", "ada"), org("acme").tickets(), org.list()];
+    expect(await world.settled(Promise.all(calls))).toEqual([undefined, ["t"], ["acme"]]);
+  });
+
+  test("is not executed if its creation times out, or is aborted", async () => {
+    const world = new ObjectHosts("abc");
+    for (const name of "bc") world.kill(name);
+    const [{ org }, abort] = [world.on("a").objects, new AbortController()];
+    const aborted = org("acme", { signal: abort.signal }).open("t");
+    abort.abort();
+    await expect(aborted).rejects.toMatchObject({ code: "aborted", outcome: "not-executed" });
+    await expect(world.settled(org("acme").open("t"))).rejects.toMatchObject({ code: "timeout", outcome: "not-executed" });
+  });
+
+  test("is refused for good by a full cluster, which keeps serving its objects", async () => {
+    const world = new ObjectHosts("abc", { options: { maxGroups: 1 } });
+    const host = world.on("a");
+    await world.settled(host.objects.org("acme").open("t"));
+    const full = { code: "overloaded", reason: "clusterFull", retry: "never", outcome: "not-executed" };
+    await expect(world.settled(host.objects.org("other").open("t"))).rejects.toMatchObject(full);
+    await expect(world.settled(host.createGroup("plain"))).rejects.toMatchObject(full);
+    expect(await world.settled(host.objects.org("acme").open("u"))).toBe(2);
+  });
+
+  test("is not limited to the default number of groups", async () => {
+    const world = new ObjectHosts("a");
+    const { root } = world.at("a").host;
+    Object.defineProperty(root.running?.runner.machine, "size", { value: MAX_GROUPS - 1 });
+    expect(await world.settled(world.on("a").objects.org("acme").open("t"))).toBe(1);
+  });
+});
+
+describe("names", () => {
+  test("reach commands, timers, queries and handlers, also after a restart from snapshots", async () => {
+    const world = new ObjectHosts("abc", { options: { snapshotLogEntries: 2 } });
+    const name = `a/${"é".repeat(124)}z`;
+    await world.settled(world.on("a").objects.org(name).open("t"));
+    await world.settled(world.on("a").objects.org(name).assign("t", "ada"));
+    await world.settled(world.on("a").objects.org(name).remindLater(20_000));
+    for (const each of ["x", "y", "z"]) await world.settled(world.on("a").objects.user(each).deliver("hello"));
+    for (const each of "abc") world.restart(each);
+    for (const { objects } of Array.from("abc", (each) => world.on(each)))
+      objects.org.handle({ assigned: ({ to }, context) => objects.user(to).deliver(context.name) });
+    await world.pass(20_000);
+    const { objects } = world.on("b");
+    expect(await world.settled(objects.org(name).describe())).toEqual({ name, reminded: name });
+    expect(await world.settled(objects.user("ada").inbox())).toEqual([name]);
+    expect(await world.settled(Promise.all([objects.org.list(), objects.user.list()]))).toEqual([[name], ["ada", "x", "y", "z"]]);
+  });
+
+  test.each([
+    ["", "must not be empty"],
+    [7, "must be a string"],
+    ["\ud800", "valid Unicode"],
+    ["é".repeat(126), "1 to 255 bytes of UTF-8, not 256"],
+  ])("are checked: %#", (name, words) => {
+    expect(() => new ObjectHosts("a").on("a").objects.org(name as string)).toThrow(words);
+  });
+
+  test("belong either to an object or to stateMachine", async () => {
+    const world = new ObjectHosts("abc", { options: { stateMachine: counter as never } });
+    const host = world.on("a");
+    const hooked: string[] = [];
+    host.onReplica((_node, name) => void hooked.push(name));
+    await world.settled(host.createGroup("org/plain"));
+    await world.settled(host.objects.org("acme").open("t"));
+    const { org } = host.objects;
+    const taken = { code: "invalidArgument", reason: "groupExists", outcome: "not-executed" };
+    const calls = [org("plain").open("t"), org("plain").crash(), org("plain").tickets(), org.remove("plain")];
+    const errors = [...calls, host.createGroup("org/acme")].map((call) => call.catch((error: unknown) => error));
+    expect(await world.settled(Promise.all(errors))).toMatchObject(Array(5).fill(taken));
+    expect(await world.settled(counter.at(host.route("org/plain") as never).add())).toBe(1);
+    expect([await world.settled(org.list()), hooked]).toEqual([["acme"], ["org/plain"]]);
+  });
+
+  test("of objects, and long ones, are refused until every host is upgraded", async () => {
+    const older = new Set("c");
+    const world = new ObjectHosts("abc", { older });
+    const calls = () => [world.on("a").objects.org("acme").open("t"), world.on("b").createGroup("x".repeat(65))];
+    const refused = { status: "rejected", reason: { code: "outdated", reason: "upgradePending", outcome: "not-executed" } };
+    expect(await world.settled(Promise.allSettled(calls()))).toMatchObject([refused, refused]);
+    await world.settled(world.on("a").createGroup("x".repeat(64)));
+    older.clear();
+    world.restart("c");
+    await world.settled(Promise.all(calls()));
+    await world.settled(world.on("c").removeGroup("x".repeat(65)));
+    expect(await world.settled(world.on("c").objects.org.list())).toEqual(["acme"]);
+  });
+
+  test("are given to a test machine, and yield to a command or query called name", async () => {
+    const machine = createTestMachine(org, { name: "acme" });
+    await machine.client.open("t");
+    await machine.client.assign("t", "ada");
+    await machine.client.remind();
+    await machine.handle({ assigned: (_payload, { name }) => expect(name).toBe("acme") });
+    expect(await org.at(machine.deploy(org)).describe()).toEqual({ name: "acme", reminded: "acme" });
+    await expect(createTestMachine(org).client.remind()).rejects.toThrow("pass name to createTestMachine");
+
+    const withCommand = defineMachine({
+      version: 1,
+      initial: {},
+      commands: {
+        name: (): string => "the command",
+        call(): string {
+          return this.name();
+        },
+      },
+    });
+    const withQuery = defineMachine({
+      version: 1,
+      initial: {},
+      commands: { none: () => undefined },
+      queries: {
+        name: (): string => "the query",
+        call(): string {
+          return this.name();
+        },
+      },
+    });
+    expect(await createTestMachine(withCommand, { name: "acme" }).client.call()).toBe("the command");
+    expect(await withQuery.at(createTestMachine(withQuery, { name: "acme" })).call()).toBe("the query");
+  });
+});
+
+describe("a removal", () => {
+  test("ends the watches, and the next command starts from the initial state", async () => {
+    const world = new ObjectHosts("abcde", PLACED);
+    const { org } = world.on("a").objects;
+    await world.settled(org("acme").open("t"));
+    const watch = org.watch("acme", "tickets");
+    expect(await world.settled(watch.next())).toMatchObject({ value: ["t"] });
+    const [next] = await world.settled(Promise.all([watch.next(), world.on("b").objects.org.remove("acme")]));
+    expect(next.done).toBe(true);
+    expect(await world.settled(org("acme").open("u"))).toBe(1);
+  });
+
+  test("makes calls wait until it has finished", async () => {
+    const world = new ObjectHosts("abcde", PLACED);
+    await world.settled(world.on("a").objects.org("acme").open("t"));
+    const voters = (await world.settled(world.on("a").locate("org/acme")))?.voters ?? [];
+    const { org } = world.on(voters[0] as string).objects;
+    for (const name of voters.slice(1)) world.kill(name);
+    await world.pass(5000);
+    await expect(world.settled(org.remove("acme"))).rejects.toMatchObject({ code: "timeout", outcome: "unknown" });
+    const waiting = { code: "timeout", outcome: "not-executed", message: expect.stringContaining("its removal has finished") };
+    await expect(world.settled(org("acme").tickets())).rejects.toMatchObject(waiting);
+    await expect(world.settled(org("acme").assign("t", "ada"))).rejects.toMatchObject(waiting);
+    expect(await world.settled(org.list())).toEqual(["acme"]);
+    const opened = org("acme", { timeoutMs: 20_000 }).open("u");
+    for (const name of voters.slice(1)) world.start(name);
+    expect(await world.settled(opened)).toBe(1);
+  });
+});
+
+describe("a host that lacks a kind", () => {
+  async function expectUnaffected(world: ObjectHosts, name: string): Promise<void> {
+    const host = world.on(name);
+    host.readiness();
+    await world.pass(15_000);
+    expect(host.readiness()).toEqual({ ready: true, reason: null });
+    expect(host.status().placement?.stuckGroups).toEqual([]);
+    expect(host.status().host.warnings).toEqual([expect.stringContaining('its option objects lacks "user"')]);
+    expect(await world.settled(user.at(host.route("user/ada") as never).inbox())).toContain("one");
+  }
+
+  test("stays ready, routes around its replicas, and runs them once it has the kind, also after a rollback", async () => {
+    const lacking = new Set("c");
+    const world = new ObjectHosts("abc", { ...PLACED, each: (name) => ({ objects: lacking.has(name) ? { org } : KINDS }) });
+    const deliver = (note: string) =>
+      world.settled(Promise.all(["ada", "bob", "eve"].map((name) => world.on("a").objects.user(name).deliver(note))));
+    await deliver("one");
+    await expectUnaffected(world, "c");
+    expect(world.at("c").events.filter(({ type }) => type === "warning")).toEqual([]);
+    lacking.clear();
+    world.restart("c");
+    await deliver("two");
+    lacking.add("c");
+    world.restart("c");
+    await expectUnaffected(world, "c");
+    await world.settled(world.on("a").objects.user.remove("eve"));
+    lacking.clear();
+    world.restart("c");
+    world.close("b");
+    await world.pass(5000);
+    expect(await deliver("three")).toEqual([3, 3, 1]);
+  });
+
+  test("is named by a call that cannot be served without it", async () => {
+    const world = new ObjectHosts("abc", { each: (name) => ({ objects: name === "a" ? KINDS : { org } }) });
+    await expect(world.settled(world.on("a").objects.user("ada").deliver("one"))).rejects.toMatchObject({
+      outcome: "not-executed",
+      message: expect.stringContaining('lacks the kind "user"'),
+    });
+  });
+});
+
+test("admin works on a replica, and elsewhere names the hosts that have one", async () => {
+  const world = new ObjectHosts("abcd", PLACED);
+  await world.settled(world.on("a").objects.org("acme").remindLater(3_600_000));
+  const voters = (await world.settled(world.on("a").locate("org/acme")))?.voters ?? [];
+  for (const name of "abcd") {
+    const timers = world.settled(world.on(name).objects.org.admin("acme").timers());
+    if (voters.includes(name)) expect(await timers).toMatchObject([{ command: "remind" }]);
+    else await expect(timers).rejects.toMatchObject({ reason: "noReplica", message: expect.stringContaining(voters.join(", ")) });
+  }
+});
+
+test("handle may be called again only after its result has been closed", async () => {
+  const world = new ObjectHosts("a");
+  const { org } = world.on("a").objects;
+  const seen: string[] = [];
+  const first = org.handle({ assigned: () => seen.push("first") });
+  await world.settled(org("acme").open("t"));
+  expect(() => org.handle({ assigned: () => undefined })).toThrow("already called for this kind");
+  await world.settled(first.close());
+  await world.settled(org("acme").assign("t", "ada"));
+  org.handle({ assigned: () => seen.push("second") });
+  await world.pass(1000);
+  expect(seen).toEqual(["second"]);
+});
+
+describe("the option", () => {
+  test.each([
+    [{ objects: {} }, "a result of defineMachine for each kind"],
+    [{ objects: [org] }, "a result of defineMachine for each kind"],
+    [{ objects: { "a/b": org } }, 'cannot contain "/"'],
+    [{ objects: { "": org } }, "1 to 64 bytes"],
+    [{ objects: { org: () => org() } }, "objects.org"],
+    [{ objects: undefined, stateMachine: undefined }, "stateMachine is missing"],
+  ])("is checked: %#", (options, words) => {
+    expect(() => new ObjectHosts("a", { options: options as never })).toThrow(words);
+  });
+
+  test("makes stateMachine optional, but createGroup needs it", async () => {
+    const world = new ObjectHosts("a", { options: { stateMachine: undefined } });
+    expect(await world.settled(world.on("a").objects.org("acme").open("t"))).toBe(1);
+    await expect(world.on("a").createGroup("plain")).rejects.toThrow("needs the option stateMachine");
+  });
+});
