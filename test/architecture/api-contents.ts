@@ -85,7 +85,7 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
  */
 export const HELPER_TYPES: Readonly<Record<string, readonly string[]>> = {
   quorate: ["Held", "Moment", "RenewedLease", "SchemaResult", "Validity"],
-  "@quorate/raft": ["CheckedCommand", "EarlyContext", "KindHooks", "PlatformAbortSignal", "QueryThis", "VersionedCommands"],
+  "@quorate/raft": ["CheckedCommand", "EarlyContext", "KindHooks", "PlatformAbortSignal", "VersionedCommands"],
   "@quorate/raft/sim": ["At", "TracedEventType"],
   "@quorate/raft/core": ["Status"],
 };

@@ -32,7 +32,7 @@ export class QueryTable implements NamedCalls {
     this.#codec = codec;
     this.#timeLimit = timeLimit;
     const context = Object.defineProperty({}, "name", { get: () => requireName(this.#objectName) });
-    this.#self = Object.create(context, Object.getOwnPropertyDescriptors(Object.fromEntries(functions.queries)));
+    this.#self = Object.create(context, Object.getOwnPropertyDescriptors(Object.fromEntries(functions.queries))) as object;
   }
 
   /** Bytes that name nothing are left to the state machine, which reports them in their result. */

@@ -12,7 +12,7 @@ export interface KindHooks<Calls = unknown> {
   create(name: string): StateMachine;
   /** Whether a command's result is a value, as opposed to an error. */
   isSuccess(result: Uint8Array): boolean;
-  /** Returns the kind's property of `host.objects`, given a `KindPort` (../facade/objects-api.ts). */
+  /** Returns the kind's property of `host.objects`, given what the host provides. */
   bind(port: never): Calls;
 }
 

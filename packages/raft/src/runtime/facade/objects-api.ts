@@ -22,8 +22,8 @@ export interface KindPort {
   replica(name: string, options: RequestOptions): Promise<RaftNode>;
   /** Like `host.onReplica`, for the objects of this kind. */
   onReplica(hook: (node: RaftNode, name: string) => unknown): () => Promise<void>;
-  list(options?: RequestOptions): Promise<string[]>;
-  remove(name: string, options?: RequestOptions & { readonly force?: boolean }): Promise<void>;
+  readonly list: (options?: RequestOptions) => Promise<string[]>;
+  readonly remove: (name: string, options?: RequestOptions & { readonly force?: boolean }) => Promise<void>;
 }
 
 interface Parts<Machine extends StateMachine> {

@@ -37,8 +37,8 @@ export function findObject(
   settle: Settle<Found>,
 ): GiveUp {
   const steps = new Steps();
-  const fail = (error: RaftError): null =>
-    settleNow(settle, new RaftError(error.code, error.message, { ...error, outcome: "not-executed" }));
+  const fail = ({ code, message, retry, reason, value }: RaftError): null =>
+    settleNow(settle, new RaftError(code, message, { outcome: "not-executed", retry, reason, value }));
 
   function begin(): GiveUp | null {
     if (command === null) return read(noSuchObject(object));

@@ -86,12 +86,12 @@ describe("names", () => {
     const name = `a/${"é".repeat(124)}z`;
     await world.settled(world.on("a").objects.org(name).open("t"));
     await world.settled(world.on("a").objects.org(name).assign("t", "ada"));
-    await world.settled(world.on("a").objects.org(name).remindLater(20_000));
     for (const each of ["x", "y", "z"]) await world.settled(world.on("a").objects.user(each).deliver("hello"));
     for (const each of "abc") world.restart(each);
     for (const { objects } of Array.from("abc", (each) => world.on(each)))
       objects.org.handle({ assigned: ({ to }, context) => objects.user(to).deliver(context.name) });
-    await world.pass(20_000);
+    await world.settled(world.on("a").objects.org(name).remindLater(0));
+    await world.pass(2000);
     const { objects } = world.on("b");
     expect(await world.settled(objects.org(name).describe())).toEqual({ name, reminded: name });
     expect(await world.settled(objects.user("ada").inbox())).toEqual([name]);
