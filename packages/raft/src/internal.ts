@@ -4,7 +4,7 @@
  */
 export { matchAcrossCopies } from "./core/error-identity.js";
 export { isRecord, nearestName } from "./core/option-names.js";
-export { describeCommand, listChanges } from "./machine/versioned/entries.js";
+export { describeCommands } from "./machine/versioned/describe-entry.js";
 export { AS_IS_FILE, publishFile, sampleData } from "./offline.js";
 // The main entry point also loads `defineMachine`, which a server does not need.
 export { openRaftNode } from "./open.js";

@@ -178,6 +178,10 @@ export class ByteReader {
     return value === 1;
   }
 
+  skip(length: number): void {
+    this.#take(length);
+  }
+
   /** A view of the bytes, not a copy. */
   raw(length: number): Uint8Array {
     const at = this.#take(length);

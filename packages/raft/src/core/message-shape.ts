@@ -63,6 +63,8 @@ export function isEntry(value: unknown): boolean {
 
 const term = uint;
 const ids = listOf(text);
+/** An optional list. */
+const uints: Check = (value) => value === undefined || listOf(uint)(value);
 const records = listOf(struct<MemberRecord>({ id: text, name: text, address: text }));
 const change = union<MembershipChange, "kind">("kind", {
   members: { add: records, addLearners: records, promote: ids, demote: ids, remove: ids },
@@ -88,8 +90,8 @@ const isOtherMessage = union<Exclude<Message, AppendEntries | AppendEntriesRespo
   InstallSnapshotResponse: { term, ...chunk, status: oneOf("continue", "installed", "rejected") },
   ReadIndexRequest: { term, requestId },
   ReadIndexResponse: { term, requestId, readIndex: nullOr(uint) },
-  ProposeRequest: { term, requestId, entryType: oneOf("command", "session"), commands: listOf(bytes) },
-  ProposeResponse: { term, requestId, firstIndex: uint, entryTerm: term, refusal: nullOr(text) },
+  ProposeRequest: { term, requestId, entryType: oneOf("command", "session"), commands: listOf(bytes), apart: uints },
+  ProposeResponse: { term, requestId, firstIndex: uint, counts: uints, entryTerm: term, refusal: nullOr(text) },
   ChangeRequest: { term, requestId, change, expectedIndex: nullOr(uint) },
   ChangeResponse: { term, requestId, index: uint, entryTerm: term, refusal: nullOr(text) },
   TimeoutNow: { term },

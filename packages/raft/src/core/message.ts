@@ -183,6 +183,11 @@ export interface ProposeRequest {
   /** The type of entry to append. The leader stamps session requests with its own clock. */
   readonly entryType: ProposedType;
   readonly commands: readonly Uint8Array[];
+  /**
+   * Lets a driver that takes `proposeRequests` put several commands into one entry. It lists the positions of those that must not
+   * share an entry with each other.
+   */
+  readonly apart?: readonly number[];
 }
 
 /** The response to a `ProposeRequest`. */
@@ -192,6 +197,8 @@ export interface ProposeResponse {
   readonly requestId: number;
   /** The index of the first command. The others follow consecutively. 0 if the request was refused. */
   readonly firstIndex: Index;
+  /** The number of commands in each entry, if they share entries. Only for a request with `apart`. */
+  readonly counts?: readonly number[];
   /**
    * The term of the new entries. The follower settles each command when it applies the entry with exactly this index and term.
    */

@@ -236,11 +236,24 @@ export class Raft {
 
   /**
    * Forwards commands to the leader, whose response appears in `proposeResponses`. Returns false, and sends nothing, if no leader
-   * is known. Like `propose`, it keeps the commands' buffers.
+   * is known. Like `propose`, it keeps the commands' buffers. `ProposeRequest` explains `apart`.
    */
-  forward(now: Micros, requestId: number, commands: readonly Uint8Array[], entryType: ProposedType = "command"): boolean {
+  forward(
+    now: Micros,
+    requestId: number,
+    commands: readonly Uint8Array[],
+    entryType: ProposedType = "command",
+    apart?: readonly number[],
+  ): boolean {
     checkCommands(commands);
-    return this.#askLeader(now, (term) => ({ type: "ProposeRequest", term, requestId, entryType, commands }));
+    return this.#askLeader(now, (term) => ({
+      type: "ProposeRequest",
+      term,
+      requestId,
+      entryType,
+      commands,
+      ...(apart && { apart }),
+    }));
   }
 
   /** Responds to a request from `proposeRequests`, with the outcome of `propose` or a refusal. */

@@ -3,7 +3,8 @@ import { isUtf8 } from "node:buffer";
 import { decodeConfiguration } from "../core/membership/configuration-codec.js";
 import type { Entry } from "../core/types.js";
 import { splitCommand } from "../machine/values/messages.js";
-import { describeCommand, isPartEntry } from "../machine/versioned/entries.js";
+import { describeCommands } from "../machine/versioned/describe-entry.js";
+import { isPartEntry } from "../machine/versioned/entries.js";
 import { decodeSessionEntry } from "../runtime/group/session-table/request.js";
 import { memberName } from "../runtime/member-id.js";
 
@@ -29,7 +30,11 @@ function contentOf({ type, data }: Entry): string {
 function commandText(data: Uint8Array): string {
   // A part of a whole state has the form of a call, but neither a readable name nor arguments.
   const call = isPartEntry(data) ? null : splitCommand(data);
-  return call === null ? (describeCommand(data) ?? bytesText(data)) : `${call.name} ${bytesText(call.args)}`;
+  return call === null
+    ? (describeCommands(data)
+        ?.map(({ text }) => text)
+        .join("; ") ?? bytesText(data))
+    : `${call.name} ${bytesText(call.args)}`;
 }
 
 /** Printable text as it is, and anything else in hexadecimal. */

@@ -12,11 +12,13 @@ function mostInOneTurn(count: number, micros: number): number {
   // Its leader logs the commands unchanged.
   const replaying = () => {
     const instance = machine();
+    const entries: Uint8Array[] = [];
     const batch: Batch = {
       own: [],
       commands: "execute",
-      execute: (each) => each,
-      decline: (each) => each,
+      hasSlots: false,
+      add: (each) => entries.push(each as Uint8Array),
+      take: () => ({ entries: entries.splice(0), counts: [] }),
       slice: (step) => void step(),
     };
     const leader: MachineLeader = {

@@ -1,8 +1,7 @@
 import { deserialize, serialize } from "node:v8";
 import { expect, test } from "vitest";
 import { defineMachine, type MachineCodec } from "../../src/index.js";
-import { describeCommand } from "../../src/machine/versioned/entries.js";
-import { LocalLeader } from "./local.js";
+import { describeCommand, LocalLeader } from "./local.js";
 
 const initial = { count: 0, list: [1, 2, 3], tags: new Set(["old"]), users: new Map<unknown, unknown>([["ada", { age: 1 }]]) };
 type State = typeof initial;

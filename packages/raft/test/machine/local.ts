@@ -2,7 +2,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type DefinedMachine, type MachineDefinition, plainCopy, withChecksums } from "../../src/index.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
-import { type Executor, executorOf, type LeaderContext, type MachineLeader } from "../../src/runtime/api/executor.js";
+import { describeCommands } from "../../src/machine/versioned/describe-entry.js";
+import {
+  BATCH_FORMAT,
+  type Batch,
+  type Executor,
+  executorOf,
+  type LeaderContext,
+  type MachineLeader,
+  PLAIN_SLOT,
+} from "../../src/runtime/api/executor.js";
 import type { RaftNode, ReadOptions } from "../../src/runtime/index.js";
 import { mixedBytes } from "../../src/runtime/mix.js";
 import type { SeededRandom } from "../../src/sim/index.js";
@@ -52,6 +61,19 @@ export function restored<State>(
   return copy;
 }
 
+/** Runs a command in an entry of its own, and returns that entry. */
+export function execute(batch: Batch, command: Uint8Array, origin = ""): Uint8Array {
+  batch.add(command, { ...PLAIN_SLOT, origin });
+  return batch.take().entries[0] as Uint8Array;
+}
+
+/** What `quorate log inspect` says about each command of an entry. */
+export function describeCommand(entry: Uint8Array): string | undefined {
+  return describeCommands(entry)
+    ?.map(({ text }) => text)
+    .join("; ");
+}
+
 let nextRandom = 0;
 
 /** The leader of a versioned machine, without a node. Its only member is itself. */
@@ -74,7 +96,7 @@ export class LocalLeader<State, Commands> {
     this.leader = this.executor.lead({
       name: "a",
       maxEntryBytes: 64 * 1024,
-      members: () => [{ name: "a", code: this.executor.code }],
+      members: () => [{ name: "a", code: { ...this.executor.code, entryFormat: BATCH_FORMAT } }],
       nextUint32: () => Math.imul(++nextRandom, 0x9e3779b1) >>> 0,
       warn: (message) => this.warnings.push(message),
       ...context,
@@ -91,7 +113,7 @@ export class LocalLeader<State, Commands> {
     const own = [...batch.own].filter((entry) => entry !== null);
     const entries: Uint8Array[] = [];
     while (entries.length < commands.length)
-      batch.slice(() => entries.push(batch.execute(commands[entries.length] as Uint8Array)) < commands.length);
+      batch.slice(() => entries.push(execute(batch, commands[entries.length] as Uint8Array)) < commands.length);
     return [...own, ...entries];
   }
 
@@ -107,7 +129,7 @@ export class LocalLeader<State, Commands> {
     let batch = this.leader.begin();
     let appended = 0;
     for (const command of commands) {
-      entries.push(batch.execute(command));
+      entries.push(execute(batch, command));
       const endsBatch = random.chance(600);
       if (endsBatch) appended = entries.length;
       if (random.chance(500)) applyUpTo(Math.min(appended, results.length + 1 + random.below(2)));

@@ -6,6 +6,7 @@ import { submitProposal } from "../../src/runtime/group/requests.js";
 import type { SessionRequest } from "../../src/runtime/group/session-table/request.js";
 import { SessionTable } from "../../src/runtime/group/session-table/table.js";
 import { SeededRandom } from "../../src/sim/index.js";
+import { sessionEntry } from "../runtime/group/sessions/table-script.js";
 import { VirtualNodes } from "../runtime/virtual-nodes.js";
 import { distantCluster, ROUND_TRIP_MS } from "./distant.js";
 import { LocalLeader, replayed } from "./local.js";
@@ -280,16 +281,16 @@ test("the session forecast replays unapplied requests at the times of their stam
     lowestWaiting: 1,
     command: add.command,
   });
-  const forecast = (firstCallAt: number, now: number) =>
-    [call(1), call(2)].map(
-      new SessionTable().forecast(1, now, [
-        { index: 1, ledFor: 0, request: open },
-        { index: 2, ledFor: firstCallAt, request: call(1) },
-      ]),
-    );
-  expect(forecast(90, 190)).toEqual([false, true]);
-  expect(forecast(90, 191)).toEqual([false, false]);
-  expect(forecast(101, 102)).toEqual([false, false]);
+  const forecast = (firstCallAt: number, now: number) => {
+    const table = new SessionTable();
+    table.begin(sessionEntry(1, 1, 0, open));
+    const decide = table.forecast(1);
+    decide(call(1), firstCallAt);
+    return [decide(call(1), now), decide(call(2), now)];
+  };
+  expect(forecast(90, 190)).toEqual(["respond", "run"]);
+  expect(forecast(90, 191)).toEqual(["expired", "expired"]);
+  expect(forecast(101, 102)).toEqual(["expired", "expired"]);
 });
 
 test("a reelected leader runs a session's command whose first entry was lost with its previous term", async () => {

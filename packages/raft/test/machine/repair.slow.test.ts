@@ -1,8 +1,7 @@
 /** Changing timers and events from outside a command: `admin`, migrations, and timers during a rollout. */
 import { describe, expect, test } from "vitest";
 import { defineMachine, Rejection, type RepairContext } from "../../src/index.js";
-import { describeCommand } from "../../src/machine/versioned/entries.js";
-import { LocalLeader, localNode, replayed, restored } from "./local.js";
+import { describeCommand, LocalLeader, localNode, replayed, restored } from "./local.js";
 
 type Shop = { stock: Map<number, { count: number }>; refunds: number };
 const HOUR_MS = 3_600_000;

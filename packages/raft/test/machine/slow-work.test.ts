@@ -7,7 +7,7 @@ import { createClock } from "../../src/platform/clock.js";
 import type { Stopwatch } from "../../src/runtime/api/time-limit.js";
 import { Reads } from "../../src/runtime/group/reads.js";
 import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
-import { LocalLeader } from "./local.js";
+import { execute, LocalLeader } from "./local.js";
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -151,7 +151,7 @@ describe("many calls that exceed the time limit", () => {
     while (entries.length < sent.length)
       batch.slice(() => {
         const [origin, { command }] = sent[entries.length] as (typeof sent)[number];
-        return entries.push(batch.execute(command, origin)) < sent.length;
+        return entries.push(execute(batch, command, origin)) < sent.length;
       });
     const outcomes = leader.apply(entries).map((result) => {
       try {

@@ -6,9 +6,9 @@ import { afterEach, describe, expect, expectTypeOf, test, vi } from "vitest";
 import { CommandError, defineMachine, Rejection } from "../../src/index.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
 import { StateTree } from "../../src/machine/values/state-tree.js";
-import { describeCommand, encodeAcknowledgement } from "../../src/machine/versioned/entries.js";
+import { encodeAcknowledgement } from "../../src/machine/versioned/entries.js";
 import { stateRecords } from "../../src/machine/versioned/snapshot.js";
-import { LocalLeader, replayed, restored } from "./local.js";
+import { describeCommand, LocalLeader, replayed, restored } from "./local.js";
 
 afterEach(() => {
   vi.useRealTimers();

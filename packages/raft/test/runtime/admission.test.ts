@@ -50,7 +50,7 @@ test("the commit wait includes a slow sync in full, even if the bytes in flight 
   meter.sent(SECOND);
   meter.timeCommits(true, SECOND);
   Object.assign(raft, { commitIndex: 1, durableIndex: 1 });
-  meter.applied([{ data: new Uint8Array(100_000) }] as never, 1.3 * SECOND, 1.3 * SECOND);
+  meter.applied([{ data: new Uint8Array(100_000) }] as never, 1, 1.3 * SECOND, 1.3 * SECOND);
   meter.completed({ commands: 1, sentAt: SECOND } as never, 1.3 * SECOND);
   meter.timeCommits(false, 1.3 * SECOND);
   expect(meter.commitWait).toBe(0.3 * SECOND);

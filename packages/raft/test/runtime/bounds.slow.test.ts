@@ -3,6 +3,8 @@ import { expect, test } from "vitest";
 import type { AppendEntries, Entry } from "../../src/core/index.js";
 import type { Raft } from "../../src/core/raft.js";
 import { checkNodeOptions } from "../../src/runtime/api/options.js";
+import type { StateMachine } from "../../src/runtime/api/state-machine.js";
+import { MachineRunner } from "../../src/runtime/group/machine/machine-runner.js";
 import { submitProposal, submitRead } from "../../src/runtime/group/requests.js";
 import { compactionPoint, compactionPointForFollowers } from "../../src/runtime/group/snapshots/follower-retention.js";
 import { NodeHost, type RaftError } from "../../src/runtime/index.js";
@@ -12,6 +14,11 @@ import { Registers } from "../../src/sim/workloads/registers.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeHarness } from "./node-harness.js";
 import { VirtualNodes } from "./virtual-nodes.js";
+
+const counted = (raft: Raft) => ({
+  raft,
+  runner: new MachineRunner<StateMachine>({ apply: () => [], snapshot: () => [], restore() {} }),
+});
 
 test("the log that is retained after a snapshot is limited in entries and in bytes", () => {
   const raftWith = (start: number, snapshot: number, bytes: number): Raft => {
@@ -23,7 +30,7 @@ test("the log that is retained after a snapshot is limited in entries and in byt
     return raft as unknown as Raft;
   };
   const at = (raft: Raft, trailingEntries: number, maxTrailingBytes: number): number =>
-    compactionPoint(raft, raft.snapshot.lastIncludedIndex, { trailingEntries, maxTrailingBytes });
+    compactionPoint(counted(raft), raft.snapshot.lastIncludedIndex, { trailingEntries, maxTrailingBytes });
   expect(at(raftWith(0, 100, 10), 20, 1000)).toBe(80);
   expect(at(raftWith(0, 100, 10), 20, 100)).toBe(90);
   expect(at(raftWith(0, 100, 10), 20, 99)).toBe(91);
@@ -48,7 +55,7 @@ test("the log is retained longer for a connected follower that needs it, but not
       bytesAt: () => bytes,
       progress: new Map([["b", follower]]),
     };
-    return compactionPointForFollowers(raft as unknown as Raft, 1000, limits, 100_000, stateBytes);
+    return compactionPointForFollowers(counted(raft as unknown as Raft), 1000, limits, 100_000, stateBytes);
   };
   expect(at({ matchIndex: 1000 })).toBe(990);
   expect(at({ matchIndex: 900 })).toBe(900);

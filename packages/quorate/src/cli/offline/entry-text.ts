@@ -1,7 +1,7 @@
 /** Formats log entries as human-readable text. */
 
 import { type Configuration, decodeConfiguration } from "@quorate/raft/core";
-import { decodeSessionEntry, describeCommand, listChanges } from "@quorate/raft/internal";
+import { decodeSessionEntry, describeCommands } from "@quorate/raft/internal";
 import { ProtobufError } from "../../protocol/index.js";
 import { commandText, commandWrites, quoted } from "../../store/index.js";
 import { printable } from "../output/table.js";
@@ -11,31 +11,42 @@ export interface EntryContent {
   readonly data: Uint8Array | null;
 }
 
-/** The content of an entry as text; "" if it is unknown. `isCustom` says that the log is not the key-value store's. */
-export function entryText({ type, data }: EntryContent, isCustom: boolean): string {
-  if (data === null || type === null) return "";
+/** What an entry says, or one of the commands that share it. */
+export interface EntryItem {
+  /** "" if the content is unknown. */
+  readonly text: string;
+  /** Every change that it lists. Null if it has no readable list, although it may still change the state. */
+  changes(): readonly string[] | null;
+}
+
+/** `isCustom` says that the log is not the key-value store's. */
+export function entryItems({ type, data }: EntryContent, isCustom: boolean): readonly EntryItem[] {
+  if (data === null) return [textOnly("")];
   if (type === "configuration") {
     const configuration = decodeConfiguration(data);
-    return configuration === null ? "an invalid configuration" : configurationText(configuration);
+    return [textOnly(configuration === null ? "an invalid configuration" : configurationText(configuration))];
   }
-  if (type === "session") return sessionText(data, isCustom);
-  if (type !== "command") return "";
-  if (isCustom) return customText(data);
-  return storeCommandText(data) ?? `a command of kind ${data[0] ?? "(empty)"} that this version cannot read`;
+  if (type === "command") return commandItems(data, isCustom);
+  if (type !== "session") return [textOnly("")];
+  const request = decodeSessionEntry(data);
+  const [item = textOnly("")] = request?.kind === "command" ? commandItems(request.command, isCustom) : [];
+  return [inSession(item, request)];
 }
 
-/** Every change that an entry lists. Null if it has no readable list, although it may still change the state. */
-export function entryChanges({ type, data }: EntryContent, isCustom: boolean): readonly string[] | null {
-  if (data === null) return null;
-  if (type === "command") return isCustom ? listChanges(data) : unlessMalformed(() => commandWrites(data));
-  const request = type === "session" ? decodeSessionEntry(data) : null;
-  return request?.kind === "command" ? entryChanges({ type: "command", data: request.command }, isCustom) : null;
+function textOnly(text: string): EntryItem {
+  return { text, changes: () => null };
 }
 
-/** The name of a `defineMachine` command, or the bytes of any other. */
-function customText(command: Uint8Array): string {
-  const name = describeCommand(command);
-  return name === null ? quoted(command) : printable(name);
+function commandItems(command: Uint8Array, isCustom: boolean): readonly EntryItem[] {
+  if (!isCustom) {
+    const text = storeCommandText(command) ?? `a command of kind ${command[0] ?? "(empty)"} that this version cannot read`;
+    return [{ text, changes: () => unlessMalformed(() => commandWrites(command)) }];
+  }
+  const items = describeCommands(command)?.map(({ text, changes, session }) => {
+    const item = { text: printable(text), changes };
+    return session === undefined ? item : inSession(item, session);
+  });
+  return items ?? [textOnly(quoted(command))];
 }
 
 /** Returns null if the bytes are not a command of the store. */
@@ -52,12 +63,11 @@ function unlessMalformed<T>(read: () => T): T | null {
   }
 }
 
-function sessionText(data: Uint8Array, isCustom: boolean): string {
-  const request = decodeSessionEntry(data);
-  if (request === null) return "an invalid session request";
-  if (request.kind === "open") return "open a session";
-  if (request.kind !== "command") return `${request.kind === "close" ? "close" : "renew"} session ${request.session}`;
-  return `${entryText({ type: "command", data: request.command }, isCustom)} (session ${request.session}, number ${request.sequence})`;
+function inSession(item: EntryItem, request: ReturnType<typeof decodeSessionEntry>): EntryItem {
+  if (request === null) return textOnly("an invalid session request");
+  if (request.kind === "open") return textOnly("open a session");
+  if (request.kind !== "command") return textOnly(`${request.kind === "close" ? "close" : "renew"} session ${request.session}`);
+  return { ...item, text: `${item.text} (session ${request.session}, number ${request.sequence})` };
 }
 
 export function configurationText({ voters, votersOutgoing, learners, members, staged }: Configuration): string {

@@ -5,7 +5,7 @@ import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/internal";
 import type { ExitCode } from "../failure.js";
 import { printable, printableJson } from "../output/table.js";
 import type { EntryRange } from "./commands.js";
-import { configurationText, entryChanges, entryText } from "./entry-text.js";
+import { configurationText, type EntryItem, entryItems } from "./entry-text.js";
 
 const WORDS: Readonly<Record<Finding["degree"], string>> = { note: "note", torn: "torn", doubtful: "DOUBTFUL", damage: "DAMAGE" };
 
@@ -97,10 +97,11 @@ export function* inspectLines(
   const listed = entries.filter(({ index }) => index >= range.from && index <= range.to);
   for (const entry of listed) {
     const { index, term, bytes, type } = entry;
-    yield row(index, term, bytes, type ?? "LOST", type === null ? "its content cannot be read" : entryText(entry, isCustom));
     // Each line repeats the index, so that the output of grep identifies the entry.
-    if (withChanges)
-      for (const change of entryChanges(entry, isCustom) ?? []) yield row(index, "", "", "change", printable(change));
+    for (const [slot, item] of entryItems(entry, isCustom).entries()) {
+      yield row(index, term, slot === 0 ? bytes : "", type ?? "LOST", type === null ? "its content cannot be read" : item.text);
+      if (withChanges) for (const change of item.changes() ?? []) yield row(index, "", "", "change", printable(change));
+    }
   }
   if (listed.length < entries.length) yield `${listed.length} of ${entries.length} entries; choose others with --from and --to`;
 }
@@ -117,13 +118,13 @@ export function inspectJson(
   maxChangesLength = MAX_CHANGES_LENGTH,
 ): string {
   let length = 0;
-  const changesOf = (entry: ScannedDirectory["entries"][number]): readonly string[] | null => {
+  const changesOf = (index: number, item: EntryItem): readonly string[] | null => {
     if (length > maxChangesLength) return null;
-    const changes = entryChanges(entry, isCustom);
+    const changes = item.changes();
     for (const change of changes ?? []) length += change.length;
     if (length <= maxChangesLength) return changes;
     warn(
-      `the JSON is too large, so it omits the changes from entry ${entry.index} on: use --changes instead of --json, or narrow the range with --from and --to`,
+      `the JSON is too large, so it omits the changes from entry ${index} on: use --changes instead of --json, or narrow the range with --from and --to`,
     );
     return null;
   };
@@ -148,13 +149,15 @@ export function inspectJson(
     findings,
     entries: found.entries
       .filter(({ index }) => index >= range.from && index <= range.to)
-      .map((entry) => ({
-        index: entry.index,
-        term: entry.term,
-        type: entry.type,
-        bytes: entry.bytes,
-        says: entryText(entry, isCustom),
-        changes: changesOf(entry),
-      })),
+      .flatMap((entry) =>
+        entryItems(entry, isCustom).map((item, slot) => ({
+          index: entry.index,
+          term: entry.term,
+          type: entry.type,
+          bytes: slot === 0 ? entry.bytes : 0,
+          says: item.text,
+          changes: changesOf(entry.index, item),
+        })),
+      ),
   });
 }

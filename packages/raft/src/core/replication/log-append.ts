@@ -96,7 +96,9 @@ export function announceConfiguration(state: RaftState): void {
 export type ProposeRefusal = "notLeader" | "overloaded" | "tooLarge" | "transferring";
 
 /** Where the first of the proposed commands was appended, or why none was. */
-export type ProposeOutcome = { readonly firstIndex: Index; readonly term: Term } | { readonly refusal: ProposeRefusal };
+export type ProposeOutcome =
+  | { readonly firstIndex: Index; readonly term: Term; readonly counts?: readonly number[] }
+  | { readonly refusal: ProposeRefusal };
 
 /** Appends the commands if this server leads and has capacity for all of them. Otherwise appends nothing. */
 export function proposeCommands(
@@ -139,6 +141,6 @@ function wouldMissOutcome(state: RaftState, member: MemberId): boolean {
 }
 
 export function respondToProposal(state: RaftState, to: MemberId, requestId: number, outcome: ProposeOutcome): void {
-  const { firstIndex, term: entryTerm, refusal } = { firstIndex: 0, term: 0, refusal: null, ...outcome };
-  send(state, to, { type: "ProposeResponse", term: state.currentTerm, requestId, firstIndex, entryTerm, refusal });
+  const { term: entryTerm, ...placement } = { firstIndex: 0, term: 0, refusal: null, ...outcome };
+  send(state, to, { type: "ProposeResponse", term: state.currentTerm, requestId, entryTerm, ...placement });
 }

@@ -9,15 +9,17 @@ import { KIND, type KindHooks } from "../../runtime/api/object-kinds.js";
 import { readOption, withMethods } from "../../runtime/api/option-rules.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
+import { bytesOf, type Command, sendCall } from "../../runtime/api/typed-call.js";
 import { rejecting } from "../../runtime/facade/promised.js";
 import { routedQueryOf } from "../../runtime/facade/route.js";
 import { checkState, finished } from "../drafts/stored-tree.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
-import { decodeResult, encodeCommand, isSuccess, MAX_NAME_BYTES } from "../values/messages.js";
+import { decodeResult, isSuccess, MAX_NAME_BYTES } from "../values/messages.js";
 import { localized } from "../values/realms.js";
 import { roundTrip } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
+import { prepareCall } from "../values/typed-call.js";
 import { InvalidValue, kindOf } from "../values/values.js";
 import { type Handler, VersionedDefinition } from "../versioned/definition.js";
 import { VersionedMachine } from "../versioned/machine.js";
@@ -26,7 +28,7 @@ import type { MachineCommands } from "../versioned/types.js";
 import { createAdmin } from "./admin.js";
 import type { MachineDefinition, MachineOptions, PreparedCommand } from "./definition.js";
 import { EventDelivery } from "./event-delivery.js";
-import { callsByName } from "./named-queries.js";
+import { callsByName, type MethodOf } from "./named-queries.js";
 import { bindKind } from "./object-kind.js";
 import { QueryTable } from "./query-table.js";
 import { ofState, readMachine, watch } from "./watch.js";
@@ -75,7 +77,14 @@ export function defineMachine<
   const table = new QueryTable({ commands, queries }, codec, timeLimit);
 
   const encode = (name: string, args: unknown[]): Uint8Array =>
-    encodeCall(codec, name, args, queries.has(name) ? MAX_QUERY_BYTES : MAX_COMMAND_BYTES);
+    bytesOf(checkCall(codec, name, args, queries.has(name) ? MAX_QUERY_BYTES : MAX_COMMAND_BYTES));
+  const methodOf: MethodOf =
+    (target, name, callOptions) =>
+    async (...args) => {
+      const command = checkCall(codec, name, args, MAX_COMMAND_BYTES);
+      const result = decodeResult(codec, (await sendCall(target, command, callOptions)).result);
+      return result === undefined && !(command instanceof Uint8Array) ? command.result : result;
+    };
   const prepare = (name: string, ...args: unknown[]): PreparedCommand<unknown> => {
     if (!commands.has(name))
       throw invalid(`there is no command ${shown(name)}: the commands are ${[...commands.keys()].join(", ")}`);
@@ -99,11 +108,7 @@ export function defineMachine<
     const { session, ...callOptions } = optionsOf("client", clientOptions);
     if (session !== undefined && callOptions.onlyInTerm !== undefined)
       throw conflictingOptions("session", "onlyInTerm", "remove one of them");
-    const methods = [...commands.keys()].map((name): [string, unknown] => [
-      name,
-      async (...args: unknown[]) =>
-        decodeResult(codec, (await (session ?? node).propose(encode(name, args), callOptions)).result),
-    ]);
+    const methods = [...commands.keys()].map((name) => [name, methodOf(session ?? node, name, callOptions)] as const);
     const { caller: _caller, onlyInTerm: _term, ...readOptions } = callOptions;
     const read = rejecting((query: (state: State) => unknown, own?: ReadOptions) =>
       readMachine(node, ofState(query), { ...readOptions, ...optionsOf("read", own), timeLimit: limitOf(query, timeLimit) }),
@@ -123,7 +128,7 @@ export function defineMachine<
     return watch(node, query, watchOptions, { timeLimit: limitOf(query, timeLimit) });
   };
   const create = (name?: string) => Object.assign(new VersionedMachine<State>(definition, name), { [NAMED_CALLS]: table });
-  const named = callsByName({ commands, queries }, table, codec, encode);
+  const named = callsByName({ commands, queries }, table, codec, encode, methodOf);
   const methods = { client, prepare, operation, watch: watchState, handle, admin, ...named };
   const kind: KindHooks = { create, isSuccess, bind: (port) => bindKind(methods, port) };
   return Object.assign(() => create(), methods, { [KIND]: kind }) as Definition;
@@ -134,9 +139,9 @@ function checkNode(node: unknown, method: string, remedy: string): void {
   readOption("the node", NODE, node);
 }
 
-function encodeCall(codec: MachineCodec, name: string, args: unknown[], maxBytes: number): Uint8Array {
+function checkCall(codec: MachineCodec, name: string, args: unknown[], maxBytes: number): Command {
   try {
-    return encodeCommand(codec, name, args, new SizeMeter(codec, maxBytes));
+    return prepareCall(codec, name, args, new SizeMeter(codec, maxBytes));
   } catch (error) {
     if (!(error instanceof TooLarge)) throw error instanceof InvalidValue ? invalid(`${name}: ${error.message}`) : error;
     const message = `the arguments of ${name} are too large: the limit is ${maxBytes} bytes, so split the call`;

@@ -3,7 +3,7 @@ import { detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { MAX_QUERY_BYTES, missingCode, type NamedCalls, namedCallsOf } from "../../runtime/api/named-calls.js";
-import type { ReadOptions } from "../../runtime/api/node.js";
+import type { ProposeOptions, ReadOptions } from "../../runtime/api/node.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
 import { type RoutedQuery, type RouteOptions, routedQueryOf, routeOptionsOf } from "../../runtime/facade/route.js";
 import type { Previous } from "../../runtime/host/routing/call.js";
@@ -17,8 +17,20 @@ import { failing, hasCode, type MachineQuery, readMachine, stoppable, type Watch
 export const NODE: unique symbol = Symbol.for("quorate.node");
 
 type Encode = (name: string, args: unknown[]) => Uint8Array;
+/** Returns the function that calls a command through a node, a session or a route. */
+export type MethodOf = (
+  target: Pick<WatchedNode, "propose">,
+  name: string,
+  options: Omit<ProposeOptions, "session">,
+) => (...args: unknown[]) => Promise<unknown>;
 
-export function callsByName({ commands, queries }: Functions, calls: NamedCalls, codec: MachineCodec, encode: Encode) {
+export function callsByName(
+  { commands, queries }: Functions,
+  calls: NamedCalls,
+  codec: MachineCodec,
+  encode: Encode,
+  methodOf: MethodOf,
+) {
   function at(given: unknown, atOptions?: RouteOptions): object {
     const target = targetOf("at", given);
     const options = routeOptionsOf("at", atOptions);
@@ -29,8 +41,7 @@ export function callsByName({ commands, queries }: Functions, calls: NamedCalls,
       if (name === "__proto__") Object.defineProperty(methods, name, { value: method, enumerable: true });
       else methods[name] = method;
     };
-    for (const name of commands.keys())
-      define(name, async (...args) => decodeResult(codec, (await target.propose(encode(name, args), options)).result));
+    for (const name of commands.keys()) define(name, methodOf(target, name, options));
     for (const name of queries.keys())
       define(name, async (...args) => decodeResult(codec, await callQuery(target, calls, encode(name, args), readOptions)));
     return methods;

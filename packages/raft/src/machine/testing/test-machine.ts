@@ -1,7 +1,7 @@
 /** Takes the place of a node around a versioned machine and its leader: every batch is committed and applied at once. */
 import { randomInt } from "node:crypto";
 import { detached } from "../../platform/process/async-context.js";
-import { executorOf, type MachineLeader } from "../../runtime/api/executor.js";
+import { BATCH_FORMAT, executorOf, type MachineLeader, PLAIN_SLOT } from "../../runtime/api/executor.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
 import { KIND, type ObjectKinds } from "../../runtime/api/object-kinds.js";
@@ -78,7 +78,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     if (machine.header.version > version)
       throw invalid(`cannot deploy version ${version}, because the state has been migrated to version ${machine.header.version}`);
     if (!migrate) machine.holdMigrations();
-    const code = { ...machine.code, entryFormat: 2 };
+    const code = { ...machine.code, entryFormat: BATCH_FORMAT };
     this.#machine = machine;
     this.#now = now;
     this.#maxEntryBytes = maxEntryBytes;
@@ -210,9 +210,10 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
       const entries = [...batch.own].filter((entry) => entry !== null);
       if (command !== null)
         batch.slice(() => {
-          entries.push(batch.execute(command));
+          batch.add(command, PLAIN_SLOT);
           return false;
         });
+      entries.push(...batch.take().entries);
       return this.#machine.apply(entries.map((data) => ({ index: ++this.#index, term: 1, data }))).at(-1);
     };
     for (const wake of this.#waiting) wake();

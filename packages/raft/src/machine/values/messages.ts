@@ -26,10 +26,13 @@ const MAX_FAILURE_LENGTH = 2000;
 
 const encoder = new TextEncoder();
 
-/** The bytes have a buffer of their own, because a program's `propose` may transfer it. */
 export function encodeCommand(codec: MachineCodec, name: string, args: readonly unknown[], meter?: Meter): Uint8Array {
+  return commandOf(name, encodeChecked(codec, withoutOmitted(args), "arguments", meter));
+}
+
+/** The bytes have a buffer of their own, because a program's `propose` may transfer it. */
+export function commandOf(name: string, body: Uint8Array): Uint8Array {
   const nameBytes = Buffer.from(name);
-  const body = encodeList(codec, args, "arguments", meter);
   const bytes = new Uint8Array(2 + nameBytes.length + body.length);
   bytes[0] = COMMAND;
   bytes[1] = nameBytes.length;
@@ -82,9 +85,10 @@ export function decodeRefusal(bytes: Uint8Array): RaftError | null {
 
 /** Returns the command's result, or throws its Rejection, CommandError or RaftError. */
 export function decodeResult(codec: MachineCodec, bytes: Uint8Array): unknown {
+  if (bytes[0] === RESULT && bytes.length === 1) return undefined;
   // A view of a short array would make V8 allocate a buffer for it.
   const body = bytes.slice(1);
-  if (bytes[0] === RESULT) return body.length === 0 ? undefined : (decode(codec, body) as { readonly result: unknown }).result;
+  if (bytes[0] === RESULT) return (decode(codec, body) as { readonly result: unknown }).result;
   if (bytes[0] === FAILURE) throw new CommandError(decodeText(body));
   const refusal = decodeRefusal(bytes);
   if (refusal !== null) throw refusal;
@@ -94,8 +98,8 @@ export function decodeResult(codec: MachineCodec, bytes: Uint8Array): unknown {
 }
 
 /** Omits trailing undefined values, so that optional arguments work with codecs that lack undefined. */
-function encodeList(codec: MachineCodec, values: readonly unknown[], path: string, meter?: Meter): Uint8Array {
-  return encodeChecked(codec, values.slice(0, values.findLastIndex((value) => value !== undefined) + 1), path, meter);
+export function withoutOmitted(args: readonly unknown[]): readonly unknown[] {
+  return args.at(-1) === undefined ? args.slice(0, args.findLastIndex((value) => value !== undefined) + 1) : args;
 }
 
 function joined(type: number, body: Uint8Array): Uint8Array {

@@ -15,11 +15,17 @@ export class TooLarge extends InvalidValue {}
 
 export class SizeMeter implements Meter {
   #left: number;
+  readonly #limit: number;
   readonly #isDefaultCodec: boolean;
 
   constructor(codec: MachineCodec, maxBytes: number) {
     this.#isDefaultCodec = codec === defaultCodec;
-    this.#left = this.#isDefaultCodec ? maxBytes : CUSTOM_CODEC_SLACK * maxBytes;
+    this.#limit = this.#isDefaultCodec ? maxBytes : CUSTOM_CODEC_SLACK * maxBytes;
+    this.#left = this.#limit;
+  }
+
+  get used(): number {
+    return this.#limit - this.#left;
   }
 
   /** Counts a key or a value, without its members. Throws TooLarge. */

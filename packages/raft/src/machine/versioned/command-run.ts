@@ -2,16 +2,20 @@
  * Runs one command on the leader. It sees the effects of the earlier ones through the pipeline. The applied state is never touched, so
  * nothing uncommitted is visible to reads, snapshots, watchers or handlers.
  */
-import type { CodeVersion, LeaderContext } from "../../runtime/api/executor.js";
+import type { LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { describeOverrun, NO_LIMIT } from "../../runtime/api/time-limit.js";
+import { type Command, MAX_EXPANSION, type TypedCall } from "../../runtime/api/typed-call.js";
 import { AFTER_ITS_CALL, callWithDrafts, type Outcome } from "../drafts/call.js";
+import { copyStored } from "../drafts/plain-copy.js";
 import type { DraftScope } from "../drafts/scope.js";
 import type { Change } from "../values/change.js";
+import { defaultCodec } from "../values/codec.js";
 import { NOT_A_COMMAND, RETURNED_PROMISE, Rejection } from "../values/errors.js";
 import { encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
+import { keepResult } from "../values/typed-call.js";
 import { InvalidValue, isObject, isPromise } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import { decodeRepair, type Handler } from "./definition.js";
@@ -22,7 +26,9 @@ import type { Pipeline } from "./pipeline.js";
 import { BacklogFull, type Scope } from "./staged-backlog.js";
 
 /** Names the entry of a repair, for tools that display the log. */
-const REPAIR_NAME = Buffer.from("(repair)");
+const REPAIR_NAME = "(repair)";
+/** A larger result of a typed call is logged. */
+const MAX_KEPT_BYTES = 1024;
 const MIN_METERED_BYTES = 4 * 1024 * 1024;
 
 /** Why a command produced no entry of its own. */
@@ -31,16 +37,17 @@ export type Failure = { readonly message: string; readonly code?: RefusalCode; r
 /** A command or a repair. */
 interface Work {
   readonly title: string;
-  readonly name: Uint8Array;
+  readonly name: string;
   readonly handler: Handler;
   readonly args: () => unknown[];
+  readonly call: TypedCall | null;
 }
 
 /** A command that has succeeded or was rejected. Nothing refers to its drafts any more. */
 export interface Ran {
   /** Starts the message of a failure. */
   readonly title: string;
-  readonly name: Uint8Array;
+  readonly name: string;
   readonly result: Uint8Array;
   readonly changes: readonly Change[];
   readonly steps: readonly Step[];
@@ -71,25 +78,33 @@ export class CommandRunner {
     this.#hint = hint;
     this.#missing = applied.definition.initialKeys.missingFrom(applied.tree.draftBase);
     this.#missingNames = new Set(this.#missing.flatMap((path) => path.slice(-1)));
-    this.mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
+    this.mayMove = pipeline.entryFormat >= 2;
   }
 
   /** `before` are the effects that remain even if the command is rejected. */
-  run(command: Uint8Array, before: readonly Step[]): Ran | Failure {
+  run(command: Command, before: readonly Step[]): Ran | Failure {
     const work = this.#workOf(command);
     if ("message" in work) return work;
     this.#pipeline.catchUp();
     return this.#call(work, before);
   }
 
-  #workOf(command: Uint8Array): Work | Failure {
+  #workOf(command: Command): Work | Failure {
     const { codec, commands, repairs } = this.#applied.definition;
+    if (!(command instanceof Uint8Array)) {
+      const { name } = command;
+      const handler = commands.get(name);
+      if (handler === undefined || codec !== defaultCodec) return this.#workOf(command.encode());
+      // A command may change its arguments, and then be called again.
+      const args = () => copyStored(codec, command.args) as unknown[];
+      return { title: `the command ${name}`, name, handler, args, call: command };
+    }
     const split = splitCommand(command);
     if (split === null) {
       const handler = repairs.get(decodeRepair(command) ?? "");
       return handler === undefined
         ? { message: NOT_A_COMMAND }
-        : { title: "the repair", name: REPAIR_NAME, handler, args: () => [] };
+        : { title: "the repair", name: REPAIR_NAME, handler, args: () => [], call: null };
     }
     const handler = commands.get(split.name);
     if (handler === undefined)
@@ -98,9 +113,10 @@ export class CommandRunner {
       };
     return {
       title: `the command ${split.name}`,
-      name: nameOf(command),
+      name: split.name,
       handler,
       args: () => decode(codec, split.args) as unknown[],
+      call: null,
     };
   }
 
@@ -165,7 +181,11 @@ export class CommandRunner {
     const changes = drafts.changes();
     drafts.checkPlaced();
     addUncopied(this.#newMeter(), changes);
-    const encoded = encodeResult(this.#applied.definition.codec, result, drafts.meter);
+    const maxKeptBytes = Math.min(MAX_KEPT_BYTES, this.#context.maxEntryBytes / MAX_EXPANSION);
+    const encoded =
+      work.call === null
+        ? encodeResult(this.#applied.definition.codec, result, drafts.meter)
+        : keepResult(work.call, result, drafts.meter as SizeMeter, maxKeptBytes);
     if (this.#missing.length > 0 && drafts.mayHaveMissedKey) this.#checkMissingKeys(work, this.#tracesOf(result, changes, steps));
     return { title: work.title, name: work.name, result: encoded, changes, steps };
   }
@@ -204,13 +224,4 @@ function addUncopied(meter: SizeMeter, changes: readonly Change[]): void {
       if (!isObject(member[1])) meter.add(member[1]);
     }
   }
-}
-
-/** A member that holds back a migration must remain able to return to its previous release. */
-function acceptsMoves(code: CodeVersion | null): boolean {
-  return code !== null && (code.entryFormat ?? 1) >= 2 && code.allowed >= code.version;
-}
-
-export function nameOf(command: Uint8Array): Uint8Array {
-  return command.subarray(2, 2 + (command[1] ?? 0));
 }

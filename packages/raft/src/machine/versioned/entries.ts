@@ -9,9 +9,8 @@ import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Change, type Move, NONE } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { writeChanges } from "../values/json-writer.js";
-import { COMMAND, splitCommand } from "../values/messages.js";
+import { COMMAND } from "../values/messages.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
-import { BRIEF, COMPLETE, describeChanges } from "./describe-changes.js";
 
 export interface Link {
   readonly base: number;
@@ -47,7 +46,7 @@ export interface Part {
   readonly bytes: Uint8Array;
 }
 
-const EFFECTS = 0xc2;
+export const EFFECTS = 0xc2;
 const ACKNOWLEDGEMENT = 0xc3;
 const BACKLOGS = ["timers", "events"] as const;
 const PURPOSES = ["initial state", "conversion", "migration"] as const;
@@ -55,6 +54,8 @@ const ADD = 0;
 const REMOVE = 2;
 const VERSION = 4;
 const MOVES = 5;
+/** The rest of the entry is the records of a batch (batch-entry.ts). */
+export const BATCH = 6;
 const STEP_BYTES = { add: 13, remove: 9, version: 5, moves: 1 };
 const EMPTY = new Uint8Array(0);
 
@@ -75,8 +76,7 @@ export function encodeEffects(
   { name, result, changes, steps }: Effects,
   arena?: PayloadArena,
 ): Uint8Array {
-  let length = 26 + name.length + result.length + changes.length;
-  for (const step of steps) length += STEP_BYTES[step.kind] + (step.kind === "add" ? step.message.length : 0);
+  const length = 26 + name.length + result.length + changes.length + bytesOfSteps(steps);
   const writer = new ByteWriter(arena?.allocate(length) ?? length);
   writer.u8(EFFECTS);
   writer.u64(base);
@@ -85,6 +85,20 @@ export function encodeEffects(
   writer.raw(name);
   writer.blob(result);
   writer.blob(changes);
+  return finishWith(writer, steps);
+}
+
+export function encodeSteps(steps: readonly Step[]): Uint8Array {
+  return finishWith(new ByteWriter(bytesOfSteps(steps)), steps);
+}
+
+function bytesOfSteps(steps: readonly Step[]): number {
+  let length = 0;
+  for (const step of steps) length += STEP_BYTES[step.kind] + (step.kind === "add" ? step.message.length : 0);
+  return length;
+}
+
+function finishWith(writer: ByteWriter, steps: readonly Step[]): Uint8Array {
   for (const step of steps) {
     if (step.kind === "moves") {
       writer.u8(MOVES);
@@ -102,8 +116,13 @@ export function encodeEffects(
   return writer.finish();
 }
 
+export interface DecodedEffects extends Effects, Link {
+  /** Null unless it is a batch entry. */
+  readonly records: Uint8Array | null;
+}
+
 /** Returns null for an entry of another kind. The bytes in the result are views into `data`. */
-export function decodeEffects(data: Uint8Array): (Effects & Link) | null {
+export function decodeEffects(data: Uint8Array): DecodedEffects | null {
   if (data[0] !== EFFECTS) return null;
   const reader = new ByteReader(data, 1);
   const base = reader.u64();
@@ -111,18 +130,24 @@ export function decodeEffects(data: Uint8Array): (Effects & Link) | null {
   const name = reader.raw(reader.u8());
   const result = reader.blob();
   const changes = reader.blob();
+  const rest = reader.raw(reader.remaining);
+  if (rest[0] === BATCH) return { base, stamp, name, result, changes, steps: NONE, records: rest.subarray(1) };
+  return { base, stamp, name, result, changes, steps: decodeSteps(rest), records: null };
+}
+
+export function decodeSteps(bytes: Uint8Array): Step[] {
+  const reader = new ByteReader(bytes);
   const steps: Step[] = [];
   while (reader.remaining > 0) {
     const code = reader.u8();
-    if (code > MOVES)
-      throw new DecodeError(`the entry has an effect of the unknown kind ${code}: upgrade Quorate on this member`);
+    if (code > MOVES) throw new DecodeError(`has an effect of the unknown kind ${code}`);
     const backlog = BACKLOGS[code % 2] as BacklogName;
     if (code === MOVES) steps.push({ kind: "moves" });
     else if (code === VERSION) steps.push({ kind: "version", version: reader.u32() });
     else if (code >= REMOVE) steps.push({ kind: "remove", backlog, id: reader.u64() });
     else steps.push({ kind: "add", backlog, at: reader.u64(), message: reader.blob() });
   }
-  return { base, stamp, name, result, changes, steps };
+  return steps;
 }
 
 export function encodePart({ base, stamp }: Link, { purpose, version, isFirst, isLast, bytes }: Part): Uint8Array {
@@ -194,39 +219,4 @@ export function decodeChanges(codec: MachineCodec, bytes: Uint8Array): Change[] 
     length: Number(length),
     moves: moves?.split(" ").map((move) => move.split(",").map(Number) as unknown as Move) ?? NONE,
   }));
-}
-
-/** Describes a log entry of a machine from `defineMachine`, starting with its command's name. Returns null for any other bytes. */
-export function describeCommand(data: Uint8Array): string | null {
-  const described = decoding(() => {
-    if (isPartEntry(data)) {
-      const { purpose, version, isLast } = decodePart(data);
-      return `(${isLast ? "last part" : "part"} of the ${purpose}, version ${version})`;
-    }
-    const effects = decodeEffects(data);
-    if (effects === null) return splitCommand(data)?.name ?? null;
-    return `${Buffer.from(effects.name).toString()} (${describeEffects(effects)})`.trimStart();
-  });
-  return described.ok ? described.value : null;
-}
-
-/** Describes each of an entry's changes in full. Returns null if the entry has no list of changes that the default codec can read. */
-export function listChanges(data: Uint8Array): string[] | null {
-  const effects = decoding(() => decodeEffects(data));
-  if (!effects.ok || effects.value === null) return null;
-  const { changes } = effects.value;
-  return changes.length === 0 ? [] : describeChanges(() => decodeChanges(defaultCodec, changes), COMPLETE);
-}
-
-function describeEffects({ result, changes, steps }: Effects): string {
-  const outcome = [undefined, "rejected", "failed", "refused"][result[0] ?? 0];
-  const described = steps.map((step) => {
-    if (step.kind === "moves") return "allows moves";
-    if (step.kind === "version") return `migrates to version ${step.version}`;
-    if (step.kind === "add") return step.backlog === "timers" ? "sets a timer" : "emits an event";
-    return step.backlog === "timers" ? "removes a timer" : "acknowledges an event";
-  });
-  const edits = describeChanges(() => decodeChanges(defaultCodec, changes), BRIEF);
-  const changed = changes.length === 0 ? [] : (edits ?? [`${changes.length} bytes of changes`]);
-  return outcome ?? ([...changed, ...new Set(described)].join(", ") || "no changes");
 }

@@ -5,12 +5,19 @@
  * entry that set it is applied, and timers with later deadlines wait for it.
  */
 import { invariant } from "../../core/invariants.js";
-import { type Batch, type LeaderContext, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
+import {
+  BATCH_FORMAT,
+  type Batch,
+  type LeaderContext,
+  type MachineLeader,
+  PLAIN_SLOT,
+  pendingMigration,
+} from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
 import type { SliceListener } from "../values/capture.js";
 import type { Change } from "../values/change.js";
-import { splitCommand } from "../values/messages.js";
+import { encodeFailure, encodeRefusal } from "../values/messages.js";
 import type { StateTree } from "../values/state-tree.js";
 import { InvalidValue } from "../values/values.js";
 import type { Applied } from "./applied.js";
@@ -21,6 +28,7 @@ import { type Migrated, runMigration, stateChunks } from "./migration.js";
 import { HeapShortage, MigrationBudget } from "./migration-budget.js";
 import { describeMissing } from "./missing-keys.js";
 import type { Migration } from "./options.js";
+import { nameOf } from "./pending.js";
 import { Pipeline } from "./pipeline.js";
 import { cut, stepRecords } from "./snapshot.js";
 import { StagedBacklog } from "./staged-backlog.js";
@@ -28,7 +36,7 @@ import { TimerQueue } from "./timer-queue.js";
 import { WarningLimit } from "./warning-limit.js";
 
 /** The machine's own entries in one batch are limited, so that commands and heartbeats get their turn. */
-const OWN_ENTRIES = 1024;
+const OWN_COMMANDS = 1024;
 const OWN_BYTES = 1024 * 1024;
 const MAX_PART_BYTES = 128 * 1024;
 
@@ -76,9 +84,26 @@ export class Leader implements MachineLeader {
     return next <= now && next > this.#firstUnappliedDeadline() ? Number.POSITIVE_INFINITY : next - now;
   }
 
-  /** A migration that is ready lets the pipeline drain, because it works on the applied state. */
+  /** The pipeline drains for a new format, and for a migration that is ready, because that works on the applied state. */
   mayRunAhead(): boolean {
-    return this.#pipeline?.mayGrow() === true && !this.#mayChangeVersion();
+    const pipeline = this.#pipeline;
+    if (pipeline?.mayGrow() !== true || this.#mayChangeVersion()) return false;
+    return pipeline.entryFormat === BATCH_FORMAT || pipeline.entryFormat === this.#entryFormat();
+  }
+
+  /**
+   * A format is used once every member has announced it, and the state remembers that. A member that holds back a migration must
+   * remain able to return to its previous release.
+   */
+  #entryFormat(): number {
+    const { entryFormat, version } = this.#applied.header;
+    if (entryFormat === BATCH_FORMAT) return entryFormat;
+    const isHostReady = this.#context.mayUseBatches?.();
+    if (isHostReady === true && version > 0) return BATCH_FORMAT;
+    const formats = this.#context
+      .members()
+      .map(({ code }) => (code !== null && code.allowed >= code.version ? code.entryFormat : 1) ?? 1);
+    return Math.max(entryFormat, Math.min(...formats, isHostReady === undefined && version > 0 ? BATCH_FORMAT : 2));
   }
 
   /** The whole log is applied, so any entries that remain are lost, and their timers must fire again. */
@@ -95,39 +120,35 @@ export class Leader implements MachineLeader {
   begin(isAhead = false): Batch {
     if (isAhead) invariant(this.mayRunAhead(), "a batch runs ahead only of an open pipeline", this.#context.name);
     else this.#endPipeline();
-    const pipeline = this.#pipeline ?? new Pipeline(this.#applied, this.#randomStamp());
+    const pipeline = this.#pipeline ?? new Pipeline(this.#applied, this.#randomStamp(), this.#entryFormat());
     const { refusal, header } = this.#applied;
     const batch = new CommandBatch(this.#applied, pipeline, this.#context, this.#arena, {
-      failed: (command, message) => this.#warn(command, message),
+      failed: (name, message) => this.#warn(name, message),
       hint: () => this.#hint(),
     });
-    const decline = (command: Uint8Array): Uint8Array =>
-      batch.refuse(
-        command,
-        "overloaded",
-        "the leader's batch has reached maxPendingBytes, so the command did not run: try again",
-      );
-    const common = { decline, slice: (step: () => boolean) => batch.slice(step) };
-    if (refusal !== null) {
-      const execute = (command: Uint8Array): Uint8Array =>
-        batch.refuse(command, "outdated", `on the leader, ${this.#context.name}, ${refusal}`);
-      return { own: [], commands: "execute", execute, ...common };
-    }
-    const execute = (command: Uint8Array, origin?: string): Uint8Array => batch.execute(command, origin);
-    if (this.#rewrite !== null || this.#mayChangeVersion())
-      return { own: this.#changeVersion(batch), commands: "hold", execute, ...common };
-    if (header.version === 0) {
-      const failure = this.#versionFailure ?? this.#unconverted();
-      return { own: [], commands: "execute", execute: (command) => batch.fail(command, failure), ...common };
-    }
+    const running = (own: Batch["own"], commands: Batch["commands"] = "execute"): Batch => ({
+      own,
+      commands,
+      hasSlots: batch.hasSlots,
+      add: (command, slot) => batch.add(command, slot),
+      take: () => batch.take(),
+      slice: (step) => batch.slice(step),
+    });
+    const responding = (own: Batch["own"], result: Uint8Array): Batch => ({
+      ...running(own),
+      add: (command, slot) => (command === null ? batch.add(null, slot) : batch.respond(command, result, slot)),
+    });
+    if (refusal !== null) return responding([], encodeRefusal("outdated", `on the leader, ${this.#context.name}, ${refusal}`));
+    if (this.#rewrite !== null || this.#mayChangeVersion()) return running(this.#changeVersion(batch), "hold");
+    if (header.version === 0) return responding([], encodeFailure(this.#versionFailure ?? this.#unconverted()));
     // Any other entry makes the members discard the parts of an abandoned migration, and stop reporting it.
-    const own = this.#applied.isPartlyMigrated ? [execute(encodeAcknowledgement([]))] : [];
+    if (this.#applied.isPartlyMigrated) batch.add(encodeAcknowledgement([]), PLAIN_SLOT);
+    const own = batch.take().entries;
     const failure = pendingMigration(this.#applied) === null ? null : this.#versionFailure;
-    if (failure !== null)
-      return { own, commands: "execute", execute: (command) => batch.refuse(command, "migrationFailed", failure), ...common };
-    if (own.length > 0) return { own, commands: "execute", execute, ...common };
+    if (failure !== null) return responding(own, encodeRefusal("migrationFailed", failure));
+    if (own.length > 0) return running(own);
     this.#pipeline = pipeline;
-    return { own: this.#fireTimers(batch), commands: "execute", execute, ...common };
+    return running(this.#fireTimers(batch));
   }
 
   // ---- Versions ----
@@ -282,28 +303,23 @@ export class Leader implements MachineLeader {
     const now = Date.now();
     if (this.#timers.refresh(now) > now) return;
     const until = Math.min(now, this.#firstUnappliedDeadline());
-    const entries: Uint8Array[] = [];
     let count = 0;
-    let bytes = 0;
     const step = (): boolean => {
       const timer = this.#timers.takeDue(until);
       if (timer === null) return false;
       const outcome = batch.fire(timer);
-      if (outcome instanceof Uint8Array) {
-        this.#timers.fired();
-        entries.push(outcome);
-        bytes += outcome.length;
-      } else if (outcome !== null) {
+      if (outcome === "fired") this.#timers.fired();
+      else if (outcome !== "cancelled") {
         if (outcome.hasOverrun === true) this.#timers.markSlow(timer);
         this.#timerFailure = { id: timer.id, message: `a timer is being retried, because ${outcome.message}` };
-        this.#warn(timer.message, this.#timerFailure.message);
+        this.#warn(nameOf(timer), this.#timerFailure.message);
       }
       count += 1;
-      return count < OWN_ENTRIES && bytes < OWN_BYTES;
+      return count < OWN_COMMANDS && batch.bytes < OWN_BYTES;
     };
     batch.slice(step);
     // Even without entries, the node must get the chance to pause before it runs the commands.
-    yield* [...entries, null];
+    yield* [...batch.take().entries, null];
   }
 
   // ---- Reporting ----
@@ -326,9 +342,8 @@ export class Leader implements MachineLeader {
     return [this.#versionFailure, this.#timerFailure?.message].filter((failure) => failure != null);
   }
 
-  #warn(command: Uint8Array, message: string): void {
-    const name = splitCommand(command)?.name;
-    this.#warnings.report(name !== undefined && this.#applied.definition.commands.has(name) ? name : null, message);
+  #warn(name: string, message: string): void {
+    this.#warnings.report(this.#applied.definition.commands.has(name) ? name : null, message);
   }
 
   /** A command usually fails after a deploy because it expects a field that the state does not have. */

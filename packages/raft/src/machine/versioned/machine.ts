@@ -3,14 +3,16 @@
  * it cannot diverge. The exception is the log of a classic machine, whose commands it replays (classic/replay.ts).
  */
 import { isDeepStrictEqual } from "node:util";
-import { decoding } from "../../core/bytes.js";
+import { DecodeError, decoding } from "../../core/bytes.js";
 import { withChecksums } from "../../runtime/api/checksums.js";
 import {
+  BATCH_FORMAT,
   EXECUTOR,
   type Executor,
   executorOf,
   type LeaderContext,
   type MachineLeader,
+  malformedEntry,
   migrationPending,
   pendingMigration,
 } from "../../runtime/api/executor.js";
@@ -32,12 +34,13 @@ import { InvalidValue, isPromise, type Meter } from "../values/values.js";
 import { keysAddedTo, without } from "./added-keys.js";
 import type { Applied } from "./applied.js";
 import { Backlog } from "./backlog.js";
+import { applyBatch, slotsIn } from "./batch-entry.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
 import {
+  type DecodedEffects,
   decodeChanges,
   decodeEffects,
   decodePart,
-  type Effects,
   isPartEntry,
   type Link,
   type Part,
@@ -52,8 +55,8 @@ import type { DefinedMachine } from "./types.js";
 const STALE_BASE = "the state changed before this command's changes were applied, so they were discarded: try again";
 /** Unhandled events older than this cause a warning. */
 const OVERDUE_EVENT_MS = 60_000;
-/** A step also ends after this many entries or bytes, because a wrapper passes no clock, and a simulated step takes no time. */
-const ENTRIES_PER_STEP = 128;
+/** A step also ends after this many commands or bytes, because a wrapper passes no clock, and a simulated step takes no time. */
+const COMMANDS_PER_STEP = 128;
 const BYTES_PER_STEP = 128 * 1024;
 const CONVERT_FIRST =
   "first deploy the classic machine's unchanged initial and commands with version: 1, and wait until status().machine.stateVersion is 1";
@@ -63,7 +66,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   readonly codec: MachineCodec;
   readonly objectName: string | undefined;
   tree: StateTree;
-  header: Header = { version: 0, stamp: 0, convertedAt: 0 };
+  header: Header = { version: 0, stamp: 0, convertedAt: 0, entryFormat: 1 };
   timers = new Backlog();
   events = new Backlog();
   code: Executor["code"];
@@ -106,20 +109,27 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
 
   *applyInSteps(entries: readonly CommittedEntry[], isSliceOver?: () => boolean): Generator<undefined, Results, undefined> {
     const results: (Uint8Array | undefined)[] = [];
-    let bytes = 0;
+    let [commands, bytes] = [0, 0];
     for (const entry of entries) {
+      commands += slotsIn(entry.data) || 1;
       bytes += entry.data.length;
-      const count = results.push(this.#applyEntry(entry));
-      const endsStep = isSliceOver?.() === true || count % ENTRIES_PER_STEP === 0 || bytes >= BYTES_PER_STEP;
-      if (!endsStep) continue;
-      bytes = 0;
+      if (results.push(this.#applyEntry(entry)) === entries.length) break;
+      if (commands < COMMANDS_PER_STEP && bytes < BYTES_PER_STEP && isSliceOver?.() !== true) continue;
+      [commands, bytes] = [0, 0];
       yield;
     }
     return withChecksums(results, NONE);
   }
 
   #applyEntry(entry: CommittedEntry): Uint8Array | undefined {
-    const { data, index } = entry;
+    try {
+      return this.#applyDecoded(entry);
+    } catch (error) {
+      throw error instanceof DecodeError ? malformedEntry(entry.index, error.message) : error;
+    }
+  }
+
+  #applyDecoded({ data, index }: CommittedEntry): Uint8Array | undefined {
     const effects = this.header.version === 0 ? null : decodeEffects(data);
     if (effects !== null) return this.#follows(effects) ? this.#applyEffects(effects) : encodeRefusal("notLeader", STALE_BASE);
     if (isPartEntry(data)) {
@@ -141,8 +151,12 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     return follows;
   }
 
-  #applyEffects({ stamp, result, changes, steps }: Effects & Link): Uint8Array {
+  #applyEffects({ stamp, result, changes, steps, records }: DecodedEffects): Uint8Array {
     this.#incoming = null;
+    if (records !== null) {
+      this.header.entryFormat = BATCH_FORMAT;
+      applyBatch({ result, records }, this.codec, this.tree, (each) => this.#applySteps(each, stamp));
+    }
     for (const change of decodeChanges(this.codec, changes)) this.tree.apply(change);
     this.#applySteps(steps, stamp);
     return result.slice();
@@ -152,7 +166,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     for (const step of steps) {
       if (step.kind === "version") this.header.version = step.version;
       else if (step.kind === "remove") this[step.backlog].remove(step.id);
-      else if (step.kind === "moves") this.header.hasMoves = true;
+      else if (step.kind === "moves") this.header.entryFormat = Math.max(this.header.entryFormat, 2);
       else this[step.backlog].add({ id: this[step.backlog].nextId, at: step.at, stamp, message: step.message.slice() });
     }
   }
@@ -271,7 +285,8 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
       throw error instanceof InvalidValue ? new Refusal(`the changed state cannot be stored: ${error.message}`) : error;
     }
     // Snapshots omit a pristine state, and the first leader would log its own `initial` instead of the changed one.
-    if (this.isPristine) this.header = { version: this.definition.versioning.initialVersion, stamp: 1, convertedAt: 0 };
+    if (this.isPristine)
+      this.header = { version: this.definition.versioning.initialVersion, stamp: 1, convertedAt: 0, entryFormat: 1 };
     this.isPristine = false;
   }
 
@@ -311,6 +326,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   }
 
   readonly refusalIn = decodeRefusal;
+  readonly slotsIn = slotsIn;
 
   oldestEventMs(): number {
     const [oldest] = this.events.items.values();

@@ -15,6 +15,8 @@ const MAX_BYTES = 1024 * 1024;
 export class Pipeline {
   /** The link of the next entry. */
   link: Link;
+  /** The newest format that its entries may have. */
+  readonly entryFormat: number;
   /** These two are valid from `catchUp` until an entry is applied. */
   readonly pending = new PendingTree();
   readonly staged: StagedBacklog;
@@ -28,7 +30,8 @@ export class Pipeline {
   /** The bytes that have been applied since the last sweep. */
   #expiredBytes = 0;
 
-  constructor(applied: Applied, firstStamp: number) {
+  constructor(applied: Applied, firstStamp: number, entryFormat: number) {
+    this.entryFormat = entryFormat;
     this.#applied = applied;
     this.#discardedBefore = applied.discarded;
     this.#base = applied.header.stamp;

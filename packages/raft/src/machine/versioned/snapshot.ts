@@ -3,6 +3,7 @@
  * writing or reading them never blocks for long. A record is its kind u8, its length u32 and its bytes.
  */
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
+import { BATCH_FORMAT } from "../../runtime/api/executor.js";
 import { StreamParser } from "../../runtime/group/snapshots/snapshot-body.js";
 import { type Capture, emptyLike, TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
@@ -20,8 +21,8 @@ export interface Header {
   stamp: number;
   /** The index at which a classic state was converted, or 0. */
   convertedAt: number;
-  /** Set once an entry has required every member to support moves. */
-  hasMoves?: true;
+  /** The newest entry format that an entry has required every member to support: 2 for moves, and 3 for batches. */
+  entryFormat: number;
 }
 
 export interface SnapshotContents {
@@ -68,8 +69,9 @@ export function writeSnapshot(
 ): Iterable<Uint8Array> {
   const fields = new ByteWriter();
   for (const value of [header.version, header.stamp, header.convertedAt, timers.nextId, events.nextId]) fields.u64(value);
-  // Without this byte, a classic member of 0.13.0 would take an unconverted state for an empty one. With it, that member stops.
-  if (header.hasMoves === true || (header.version === 0 && state !== null)) fields.u8(header.hasMoves === true ? 1 : 0);
+  // Without this byte, a classic member of 0.13.0 would take an unconverted state for an empty one. With it, that member stops. Any
+  // member of that release stops if the byte is above 1.
+  if (header.entryFormat > 1 || (header.version === 0 && state !== null)) fields.u8(header.entryFormat - 1);
   const records = [
     [Uint8Array.of(...SNAPSHOT_PREFIX, FORMAT, ...record(RECORD.header, fields.finish()))],
     itemRecords(RECORD.timers, Array.from(timers.items.values())),
@@ -131,7 +133,7 @@ export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: 
 
 /** Reads a snapshot or a state, from chunks of any size. */
 export class RecordReader {
-  readonly header: Header = { version: 0, stamp: 0, convertedAt: 0 };
+  readonly header: Header = { version: 0, stamp: 0, convertedAt: 0, entryFormat: 1 };
   readonly timers = new Backlog();
   readonly events = new Backlog();
   readonly steps: Step[] = [];
@@ -170,7 +172,9 @@ export class RecordReader {
       Object.assign(header, { version: reader.u64(), stamp: reader.u64(), convertedAt: reader.u64() });
       this.timers.nextId = reader.u64();
       this.events.nextId = reader.u64();
-      if (reader.remaining > 0 && reader.flag()) header.hasMoves = true;
+      if (reader.remaining > 0) header.entryFormat = reader.u8() + 1;
+      if (header.entryFormat > BATCH_FORMAT)
+        throw new Error(`the machine's log has entry format ${header.entryFormat}: upgrade Quorate on this member`);
     } else if (kind === RECORD.root) {
       this.tree = new StateTree(decode(this.#codec, bytes) as object, true);
     } else if (kind === RECORD.slice && tree !== null) {

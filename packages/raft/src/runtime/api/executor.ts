@@ -4,8 +4,10 @@
  */
 import type { HeapReading } from "../ports.js";
 import { RaftError } from "./errors.js";
+import type { SessionSlot } from "./slots.js";
 import type { CommittedEntry, Results, StateMachine } from "./state-machine.js";
 import type { Overrun, Stopwatch, TimeLimit } from "./time-limit.js";
+import type { Command } from "./typed-call.js";
 
 /** A symbol, because a byte-level state machine may have a property of any name. */
 export const EXECUTOR: unique symbol = Symbol.for("quorate.executor");
@@ -21,6 +23,9 @@ export interface WithExecutor {
 export function executorOf(machine: StateMachine): Executor | undefined {
   return (machine as WithExecutor)[EXECUTOR];
 }
+
+/** The entry format in which commands share an entry. */
+export const BATCH_FORMAT = 3;
 
 /** What a member announces about its code. Both numbers are 0 for a byte-level or classic state machine. */
 export interface CodeVersion {
@@ -67,6 +72,8 @@ export interface Executor {
   oldestEventMs?(): number;
   /** The error in a command's result if the leader has refused the command, or null. */
   refusalIn?(result: Uint8Array): RaftError | null;
+  /** The number of slots in an entry's result (slots.ts), or 0 if it has a single result. It must not refer to the state. */
+  readonly slotsIn: (data: Uint8Array) => number;
   status(): Omit<MachineStatus, "waitingFor">;
   /** Compares the state with that of another instance from the same factory. */
   hasStateOf?(other: StateMachine): boolean;
@@ -86,6 +93,12 @@ export function migrationPending(version: number): RaftError {
   return new RaftError("outdated", message, { outcome: "not-executed", retry: "elsewhere", reason: "migrationPending" });
 }
 
+export function malformedEntry(index: number, reason: string): Error {
+  return new Error(
+    `the log entry at index ${index} ${reason}. If a later release wrote it, upgrade Quorate on this member. Otherwise, replace the member`,
+  );
+}
+
 export function migrationFailed(message: string): RaftError {
   return new RaftError("outdated", message, { outcome: "not-executed", retry: "now", reason: "migrationFailed" });
 }
@@ -97,6 +110,10 @@ export interface LeaderContext {
   /** Present for an object, all of whose members run a release that has objects. */
   readonly objectName?: string | undefined;
   readonly maxEntryBytes: number;
+  /** Once the entries of a batch have this size, its remaining commands are refused. */
+  readonly maxBatchBytes?: number;
+  /** On a host: whether all hosts have given up the earlier release, which cannot apply batch entries. */
+  mayUseBatches?(): boolean;
   /** Absent where user code cannot stall anything, as in offline tools. */
   readonly slices?: UserCodeSlices;
   /** Absent where there are no elections. */
@@ -152,10 +169,30 @@ export interface Batch {
   readonly own: Iterable<Uint8Array | null>;
   /** What happens to waiting commands. `hold` keeps them waiting, because the state's version is changing. */
   readonly commands: "execute" | "hold";
-  /** Runs a command, and returns the entry to append in its place. `origin` identifies the member that has sent it. */
-  execute(command: Uint8Array, origin?: string): Uint8Array;
-  /** Returns an entry that reports, without running the command, that the leader is overloaded. */
-  decline(command: Uint8Array): Uint8Array;
-  /** Runs one slice of steps that call `execute`, under the time limit. */
+  /** Whether commands can share an entry. Otherwise each gets its own, and `Slot.session` must be null. */
+  readonly hasSlots: boolean;
+  /** Runs a command, and adds its outcome to the entries. Without a command, the slot has only its session's request. */
+  add(command: Command | null, slot: Slot): void;
+  /** Returns the entries for what has been added since the last call. */
+  take(): Entries;
+  /** Runs one slice of steps that call `add`, under the time limit. */
   slice(step: () => boolean): void;
+}
+
+/** What a batch must know about a command's caller. */
+export interface Slot {
+  /** Identifies the member that has sent the command. */
+  readonly origin: string;
+  /** No two callers see the same index, so an entry has at most one such slot. */
+  readonly revealsIndex: boolean;
+  readonly session: SessionSlot | null;
+}
+
+/** A slot for a command without a session. */
+export const PLAIN_SLOT: Slot = { origin: "", revealsIndex: false, session: null };
+
+export interface Entries {
+  readonly entries: readonly Uint8Array[];
+  /** The number of commands in each entry. */
+  readonly counts: readonly number[];
 }

@@ -25,6 +25,7 @@ import type {
 } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
+import { bytesOf, type Command, MAX_EXPANSION, withCalls } from "../api/typed-call.js";
 import type { Group } from "../group/group.js";
 import type { BackupSource } from "../group/online-backup.js";
 import { NO_REPLICA, unexplained } from "../group/outcomes.js";
@@ -68,18 +69,31 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.blocker };
   }
 
-  function propose(command: Uint8Array, options?: ProposeOptions): Promise<ProposeResult> {
-    const { signal, caller = "", session, timeoutMs, onlyInTerm = 0 } = optionsOf("propose", options);
-    if (session !== undefined) {
-      if (onlyInTerm !== 0) return Promise.reject(invalid("onlyInTerm cannot be combined with session: remove one of them"));
-      return promised(node, signal, (settle) => relayCommand(node, session, command, timeoutMs, caller, settle));
-    }
+  function propose(command: Uint8Array, given?: ProposeOptions): Promise<ProposeResult> {
+    const options = optionsOf("propose", given);
+    const { signal, caller = "", session, timeoutMs, onlyInTerm = 0 } = options;
+    if (session === undefined) return submit(command, options, true);
+    if (onlyInTerm !== 0) return Promise.reject(invalid("onlyInTerm cannot be combined with session: remove one of them"));
+    return promised(node, signal, (settle) => relayCommand(node, session, command, timeoutMs, caller, settle));
+  }
+
+  /** Only a leader can run a call that is not encoded, and the encoding of a large one might exceed `maxEntryBytes`. */
+  function call(command: Command, options: ProposeOptions): Promise<ProposeResult> {
+    const isLeader = node.running?.raft.role === "leader" && node.running.execution !== null;
+    const isSmall = command.length * MAX_EXPANSION <= node.options.maxEntryBytes;
+    return submit(isLeader && isSmall ? command : bytesOf(command), options, false);
+  }
+
+  function submit(command: Command, options: ProposeOptions, revealsIndex: boolean): Promise<ProposeResult> {
+    const { signal, caller = "", timeoutMs, onlyInTerm = 0 } = options;
     if (signal !== undefined)
-      return promised(node, signal, (settle) => submitProposal(node, command, timeoutMs, settle, caller, onlyInTerm));
+      return promised(node, signal, (settle) =>
+        submitProposal(node, command, timeoutMs, settle, caller, onlyInTerm, revealsIndex),
+      );
     const refusal = refuseProposal(node, command, timeoutMs, caller);
     if (refusal !== null) return Promise.reject(refusal);
     const promise = new Promise<ProposeResult>(keepResolve);
-    acceptProposal(node, { command, timeoutMs, settle: settlePromise, caller, waiter: keptResolve, onlyInTerm });
+    acceptProposal(node, { command, timeoutMs, settle: settlePromise, caller, waiter: keptResolve, onlyInTerm, revealsIndex });
     // Before Node.js 24, a promise refers to its caller's async context.
     keptResolve = null;
     return promise;
@@ -104,7 +118,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
   }
 
   const api: RaftNode<Machine> = {
-    propose: rejecting(propose),
+    propose: withCalls(rejecting(propose), call),
     openSession: rejecting(openSession),
     // A read takes about a microsecond, so the argument array of `rejecting` would be measurable.
     read(query, options) {
@@ -259,6 +273,8 @@ function sessionApi<Machine extends StateMachine>(node: Group, session: ClientSe
       session[method](timeoutMs, (error) => settle(error, error === null ? true : null)),
     );
   };
+  const propose = (command: Uint8Array, { timeoutMs, signal }: ProposeOptions, revealsIndex: boolean): Promise<ProposeResult> =>
+    promised(node, signal, (settle) => session.propose(command, timeoutMs, settle, revealsIndex));
   return {
     id: session.id,
     expireAfterMs: session.expireAfter / 1000,
@@ -266,10 +282,10 @@ function sessionApi<Machine extends StateMachine>(node: Group, session: ClientSe
     get nextSequence() {
       return session.nextSequence;
     },
-    propose: rejecting((command, options) => {
-      const { timeoutMs, signal } = optionsOf("a session's call", options);
-      return promised(node, signal, (settle) => session.propose(command, timeoutMs, settle));
-    }),
+    propose: withCalls<ProposeOptions>(
+      rejecting((command, options) => propose(command, optionsOf("a session's call", options), true)),
+      (command, options) => propose(bytesOf(command), options, false),
+    ),
     keepAlive: (options) => request("keepAlive", options),
     detach: () => session.detach(),
     close: (options) => request("close", options),

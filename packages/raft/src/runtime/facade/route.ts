@@ -3,6 +3,7 @@ import { invalid } from "../api/given-options.js";
 import type { ProposeOptions, ProposeResult } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
+import { bytesOf, withCalls } from "../api/typed-call.js";
 import type { GroupHost } from "../host/group-host.js";
 import type { GroupRecord } from "../host/lifecycle/group-files.js";
 import type { CallRequest } from "../host/routing/call.js";
@@ -67,15 +68,21 @@ export function createRoute<Machine extends StateMachine>(
   const { routing, root } = host;
 
   // A command runs no user code here, and only schedules work, so it need not be detached from its caller's async context.
-  function propose(command: Uint8Array, options?: RouteOptions): Promise<ProposeResult> {
-    const { caller = "", timeoutMs, signal } = routeOptionsOf("a route's call", options);
+  function submit(hidesIndex: boolean, message: Uint8Array, options: RouteOptions): Promise<ProposeResult> {
+    const { caller = "", timeoutMs, signal } = options;
     return promisedInPlace<ProposeResult>(signal, (settle) => {
-      // The caller may reuse its buffer at once, but a later attempt needs the bytes.
-      const message = command instanceof Uint8Array ? new Uint8Array(command) : command;
-      const call = routing.submit({ name, kind, operation: "command", message, caller, timeoutMs }, settle);
+      const call = routing.submit({ name, kind, operation: "command", hidesIndex, message, caller, timeoutMs }, settle);
       return call && ((code) => call.giveUp(code));
     });
   }
+
+  const propose = withCalls<RouteOptions>(
+    // The caller may reuse its buffer at once, but a later attempt needs the bytes.
+    rejecting((command, options) =>
+      submit(false, command instanceof Uint8Array ? new Uint8Array(command) : command, routeOptionsOf("a route's call", options)),
+    ),
+    (command, options) => submit(true, bytesOf(command), options),
+  );
 
   const query: RoutedQuery = (message, { signal, timeoutMs }, watch) =>
     promised(root, signal, (settle) => {
@@ -86,6 +93,6 @@ export function createRoute<Machine extends StateMachine>(
       return call && ((code) => call.giveUp(code));
     });
 
-  const route = { name, propose: rejecting(propose), [QUERY]: query };
+  const route = { name, propose, [QUERY]: query };
   return route;
 }

@@ -15,6 +15,7 @@ import { checkAddress, checkName } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Stopwatch } from "../api/time-limit.js";
+import { type Command, TypedCall } from "../api/typed-call.js";
 import { memberName } from "../member-id.js";
 import type { GroupContext } from "./context.js";
 import { type PendingTransfer, type Transfers, transferRefused } from "./leadership/transfers.js";
@@ -58,22 +59,23 @@ export interface RequestTarget<Machine extends StateMachine = StateMachine>
 
 export function submitProposal(
   node: RequestTarget,
-  command: Uint8Array,
+  command: Command,
   timeoutMs: number | undefined,
   settle: SettleProposal,
   caller = "",
   onlyInTerm: Term = 0,
+  revealsIndex = true,
 ): GiveUp | null {
   const refusal = refuseProposal(node, command, timeoutMs, caller);
   if (refusal !== null) return settleNow(settle, refusal);
-  const proposal = acceptProposal(node, { command, timeoutMs, settle, caller, onlyInTerm });
+  const proposal = acceptProposal(node, { command, timeoutMs, settle, caller, onlyInTerm, revealsIndex });
   return (code) => node.proposals.abandon(proposal, code);
 }
 
 /** The reason to refuse a command, or null if it can be accepted. */
 export function refuseProposal(
   node: RequestTarget,
-  command: Uint8Array,
+  command: Command,
   timeoutMs: number | undefined,
   caller: string,
 ): RaftError | null {
@@ -88,7 +90,7 @@ export function refuseProposal(
   );
 }
 
-interface CommandRequest extends Pick<Proposal, "caller" | "command" | "onlyInTerm" | "settle"> {
+interface CommandRequest extends Pick<Proposal, "caller" | "command" | "onlyInTerm" | "revealsIndex" | "settle"> {
   readonly timeoutMs: number | undefined;
   /** Passed to `settle`, so that many proposals can share that function. */
   readonly waiter?: unknown;
@@ -101,10 +103,10 @@ interface CommandRequest extends Pick<Proposal, "caller" | "command" | "onlyInTe
  */
 export function acceptProposal(
   node: RequestTarget,
-  { command, timeoutMs, settle, caller, waiter, onlyInTerm }: CommandRequest,
+  { command, timeoutMs, settle, caller, waiter, onlyInTerm, revealsIndex }: CommandRequest,
 ): Proposal {
   const since = node.running?.driver.proposalMoment ?? { time: node.clock.now() };
-  const copy = node.proposals.copy(command);
+  const copy = command instanceof Uint8Array ? node.proposals.copy(command) : command;
   return add(
     node,
     createProposal({
@@ -116,6 +118,7 @@ export function acceptProposal(
       settle,
       waiter,
       onlyInTerm,
+      revealsIndex,
     }),
   );
 }
@@ -127,12 +130,13 @@ export function submitSessionRequest(
   expiry: Moment,
   settle: SettleProposal,
   caller: string,
+  revealsIndex = true,
 ): GiveUp | null {
   const refusal = recordRefusal(node, refuseIfStopped(node) ?? refuseIfOutdated(node) ?? refuseOverload(node, request, caller));
   if (refusal !== null) return settleNow(settle, refusal);
   const proposal = add(
     node,
-    createProposal({ entryType: "session", caller, command: request, since: expiry, timeout: 0, settle }),
+    createProposal({ entryType: "session", caller, command: request, since: expiry, timeout: 0, settle, revealsIndex }),
   );
   return (code) => node.proposals.abandon(proposal, code);
 }
@@ -419,8 +423,8 @@ function refuseIfOutdated(node: RequestTarget): RaftError | null {
   return refusal === null ? null : new RaftError("outdated", refusal, { outcome: "not-executed", retry: "elsewhere" });
 }
 
-export function refuseSize({ options }: Pick<GroupContext, "options">, command: Uint8Array): RaftError | null {
-  if (!(command instanceof Uint8Array))
+export function refuseSize({ options }: Pick<GroupContext, "options">, command: Command): RaftError | null {
+  if (!(command instanceof Uint8Array || command instanceof TypedCall))
     return invalid(`the command is ${shown(command)}: it must be a Uint8Array, like new TextEncoder().encode("text")`);
   if (command.length > options.maxEntryBytes) {
     return notExecuted(
@@ -431,10 +435,10 @@ export function refuseSize({ options }: Pick<GroupContext, "options">, command: 
   return null;
 }
 
-function refuseOverload({ options, proposals, running }: RequestTarget, command: Uint8Array, caller: string): RaftError | null {
-  const lag = running === null ? 0 : running.raft.commitIndex - running.raft.lastApplied;
+function refuseOverload({ options, proposals, running }: RequestTarget, command: Command, caller: string): RaftError | null {
+  const lag = running?.driver.applyLag ?? 0;
   if (lag > options.maxApplyLag) {
-    const message = `the state machine is ${lag} entries behind the commit index (maxApplyLag): try again shortly`;
+    const message = `the state machine is ${lag} commands behind the commit index (maxApplyLag): try again shortly`;
     return notExecuted("overloaded", message, { reason: "applyLag" });
   }
   if (isUrgent(caller) && command.length > 0 && proposals.heldBy(caller).bytes + command.length <= URGENT_BYTES) return null;

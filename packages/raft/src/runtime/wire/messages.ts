@@ -11,7 +11,21 @@ import type { Entry, EntryType, ProposedType } from "../../core/types.js";
 import { hexadecimal } from "../cluster-id.js";
 import { HASH_BYTES } from "../hash128.js";
 import { checksumOfAppend, ENTRY_HEADER_BYTES } from "./append-checksums.js";
-import { blob, byNumber, constant, type Field, flag, listOf, notEmpty, oneOf, optionalU64, struct, text, u64 } from "./fields.js";
+import {
+  blob,
+  byNumber,
+  constant,
+  type Field,
+  flag,
+  listOf,
+  notEmpty,
+  oneOf,
+  optionalU64,
+  struct,
+  text,
+  u32,
+  u64,
+} from "./fields.js";
 import { rememberChecksum, SHARED_BYTES } from "./frame.js";
 
 const MAX_ITEMS = 1_000_000;
@@ -113,11 +127,24 @@ const MESSAGE_NUMBERS = {
   TransferResponse: 21,
   ProposeSessionRequest: 22,
   Quiesce: 23,
+  ProposeSlotsRequest: 24,
+  ProposeSlotsResponse: 25,
 };
 const MESSAGE_KINDS = byNumber(MESSAGE_NUMBERS);
 
+const PLACEMENT = {
+  requestId: u64,
+  firstIndex: u64,
+  entryTerm: u64,
+  refusal: oneOf([null, "notLeader", "overloaded", "tooLarge", "transferring"]),
+};
+const POSITIONS = listOf(u32, MAX_ITEMS, "commands");
+const PROPOSED_TYPE = oneOf(["command", "session"]);
+
 const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
   readonly ProposeSessionRequest: Field<MessageOf<"ProposeRequest">>;
+  readonly ProposeSlotsRequest: Field<MessageOf<"ProposeRequest">>;
+  readonly ProposeSlotsResponse: Field<MessageOf<"ProposeResponse">>;
 } = {
   RequestPreVote: message("RequestPreVote", { proposedTerm: u64, lastLogIndex: u64, lastLogTerm: u64 }),
   RequestPreVoteResponse: message("RequestPreVoteResponse", { proposedTerm: u64, voteGranted: flag }),
@@ -194,12 +221,7 @@ const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
   ReadIndexRequest: message("ReadIndexRequest", { requestId: u64 }),
   ReadIndexResponse: message("ReadIndexResponse", { requestId: u64, readIndex: optionalU64 }),
   ProposeRequest: proposeRequest("command"),
-  ProposeResponse: message("ProposeResponse", {
-    requestId: u64,
-    firstIndex: u64,
-    entryTerm: u64,
-    refusal: oneOf([null, "notLeader", "overloaded", "tooLarge", "transferring"]),
-  }),
+  ProposeResponse: struct({ type: constant("ProposeResponse"), term: u64, ...PLACEMENT }),
   TimeoutNow: message("TimeoutNow", {}),
   ChangeRequest: message("ChangeRequest", { requestId: u64, expectedIndex: optionalU64, change: membershipChange }),
   ChangeResponse: message("ChangeResponse", {
@@ -243,6 +265,19 @@ const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
   /** A ProposeRequest whose commands are requests of sessions. */
   ProposeSessionRequest: proposeRequest("session"),
   Quiesce: message("Quiesce", { lastLogIndex: u64, lastLogTerm: u64 }),
+  /** A ProposeRequest with `apart`, and a response with `counts`. They need protocol 15. */
+  ProposeSlotsRequest: {
+    write(writer, request) {
+      PROPOSED_TYPE.write(writer, request.entryType);
+      POSITIONS.write(writer, request.apart ?? []);
+      MESSAGES.ProposeRequest.write(writer, request);
+    },
+    read(reader) {
+      const [entryType, apart] = [PROPOSED_TYPE.read(reader), POSITIONS.read(reader)];
+      return { ...MESSAGES.ProposeRequest.read(reader), entryType, apart };
+    },
+  },
+  ProposeSlotsResponse: message("ProposeResponse", { ...PLACEMENT, counts: POSITIONS as Field<readonly number[] | undefined> }),
 };
 
 function proposeRequest(type: ProposedType): Field<MessageOf<"ProposeRequest">> {
@@ -314,8 +349,7 @@ export function summonerOf({ type }: Message): Summoner | null {
  */
 export function encodeMessage(group: number, message: Message): Uint8Array {
   const writer = new ByteWriter(64 + dataBytes(message));
-  const isOfSessions = message.type === "ProposeRequest" && message.entryType === "session";
-  const kind = isOfSessions ? "ProposeSessionRequest" : message.type;
+  const kind = kindOf(message);
   writer.u8(MESSAGE_NUMBERS[kind]);
   writer.u32(group);
   (MESSAGES[kind] as Field<Message>).write(writer, message);
@@ -323,6 +357,13 @@ export function encodeMessage(group: number, message: Message): Uint8Array {
   if (message.type === "AppendEntries" && bytes.length >= SHARED_BYTES)
     rememberChecksum(bytes, checksumOfAppend(bytes, message.entries));
   return bytes;
+}
+
+function kindOf(message: Message): keyof typeof MESSAGES {
+  if (message.type === "ProposeResponse") return message.counts === undefined ? message.type : "ProposeSlotsResponse";
+  if (message.type !== "ProposeRequest") return message.type;
+  if (message.apart !== undefined) return "ProposeSlotsRequest";
+  return message.entryType === "session" ? "ProposeSessionRequest" : message.type;
 }
 
 /** Decodes a message from the bytes after its kind and group. */

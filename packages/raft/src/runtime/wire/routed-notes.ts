@@ -16,6 +16,8 @@ export interface RoutedRequest {
   /** The group's number, which unlike its name is never reused. */
   readonly group: number;
   readonly operation: "command" | "query";
+  /** True for a command whose caller does not see its index, so that it can share an entry. It needs protocol 15. */
+  readonly hidesIndex?: boolean | undefined;
   readonly message: Uint8Array;
   readonly caller: string;
   /** If set, the replica holds the query until it has a different result, or the timeout has passed. */
@@ -66,6 +68,24 @@ const anyText: Field<string> = {
 };
 const word = text(64);
 
+const encodedRequest = struct<
+  Omit<RoutedRequest, "hidesIndex" | "operation"> & { readonly operation: "command" | "query" | "call" }
+>({
+  group: u32,
+  operation: oneOf(["command", "query", "call"]),
+  caller: anyText,
+  seen: optional(struct<Seen>({ index: u64, digest: word })),
+  message: blob,
+});
+const request: Field<RoutedRequest> = {
+  write: (writer, value) => encodedRequest.write(writer, value.hidesIndex === true ? { ...value, operation: "call" } : value),
+  read(reader) {
+    const { group, operation, caller, seen, message } = encodedRequest.read(reader);
+    if (operation !== "call") return { group, operation, caller, seen, message };
+    return { group, operation: "command", hidesIndex: true, caller, seen, message };
+  },
+};
+
 export const ROUTED_NOTE_NUMBERS = { routedCall: 90, routedReply: 91, closing: 92, closingAcknowledged: 93 };
 
 export const ROUTED_NOTES: { readonly [Kind in RoutedNote["kind"]]: Field<Extract<RoutedNote, { readonly kind: Kind }>> } = {
@@ -73,13 +93,7 @@ export const ROUTED_NOTES: { readonly [Kind in RoutedNote["kind"]]: Field<Extrac
     kind: constant("routedCall"),
     requestId: u64,
     timeout: u64,
-    request: struct<RoutedRequest>({
-      group: u32,
-      operation: oneOf(["command", "query"]),
-      caller: anyText,
-      seen: optional(struct<Seen>({ index: u64, digest: word })),
-      message: blob,
-    }),
+    request,
   }),
   routedReply: struct({
     kind: constant("routedReply"),

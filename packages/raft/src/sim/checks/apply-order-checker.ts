@@ -12,14 +12,15 @@
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
 import type { Index, Term } from "../../core/types.js";
 import { EXECUTOR, type Executor, executorOf } from "../../runtime/api/executor.js";
+import type { Slots } from "../../runtime/api/slots.js";
 import type { CommittedEntry, DurableStorage, Results, StateMachine } from "../../runtime/api/state-machine.js";
 import { crc32c } from "../../runtime/crc32c.js";
 import type { Surroundings } from "../ports/controlled-globals.js";
 import { type StateMachineDisk, type StateMachineDiskTiming, storageOn } from "../ports/state-machine-disk.js";
 import type { Evidence } from "../reports/evidence.js";
 import type { SimulatedProcess } from "../workloads/workload.js";
-import { checkedExecutor, isAhead } from "./checked-executor.js";
-import { NUMBER_BYTES, numberOf, OWN_OPERATION } from "./numbering.js";
+import { checkedExecutor, isAhead, slotsOf } from "./checked-executor.js";
+import { FIRST_SHARED, NUMBER_BYTES, numbered, numberOf, OWN_OPERATION } from "./numbering.js";
 
 const EMPTY = new Uint8Array(0);
 
@@ -53,6 +54,10 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
   /** In increasing index order, with gaps where the log has entries other than commands. */
   readonly order: Applied[] = [];
   readonly #positions = new Map<number, number>();
+  /** The checksum of the result in each operation's slot. */
+  readonly #results = new Map<number, number>();
+  /** The operations in each shared entry that a leader has computed, by slot. */
+  readonly #shared: (readonly number[])[] = [];
   /** Checksums of whole states, by the number of commands applied. */
   readonly #states = new Map<number, number>();
   /** The position that each entry of a versioned machine was computed for, by the entry's checksum. */
@@ -93,10 +98,15 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
       position,
       blame: (operation) => this.blame(operation),
       contains: (operation) => this.positionOf(operation) >= 0 && this.positionOf(operation) < position(),
-      computed: (entry, at) => {
+      computed: (operations, data, at) => {
+        const entry = numbered(
+          operations.length > 1 ? FIRST_SHARED + this.#shared.push(operations) - 1 : (operations[0] as number),
+          data,
+        );
         const digest = crc32c(entry);
         // Two entries may have the same checksum, and the later position is the weaker claim.
         this.#computedFor.set(digest, Math.max(at, this.#computedFor.get(digest) ?? 0));
+        return entry;
       },
       complain: this.#complain,
     });
@@ -109,8 +119,9 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
 
   /** Names an operation in a complaint, and makes the report show it. */
   blame(operation: number): string {
-    if (this.evidence !== null) this.evidence.blamed ??= operation;
-    return `operation ${operation}`;
+    const operations = this.operationsOf(operation);
+    if (this.evidence !== null) this.evidence.blamed ??= operations[0] as number;
+    return `operation${operations.length > 1 ? "s" : ""} ${operations.join(", ")}`;
   }
 
   /** The position of an operation in the order, or -1 if no node has applied it. */
@@ -118,8 +129,18 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     return this.#positions.get(operation) ?? -1;
   }
 
+  /** The checksum of the result that an applied operation's caller must get. */
+  resultDigestOf(operation: number): number | undefined {
+    return this.#results.get(operation);
+  }
+
+  /** The operation in each slot of an entry that has this number. */
+  operationsOf(number: number): readonly number[] {
+    return this.#shared[number - FIRST_SHARED] ?? [number];
+  }
+
   /** Records that a node applied `entry` as command number `position`. Returns the checksum of all commands so far. */
-  applied(name: string, position: number, entry: CommittedEntry, result: Uint8Array | undefined): number {
+  applied(name: string, position: number, entry: CommittedEntry, result: Uint8Array | undefined, slots: Slots | null): number {
     const known = this.order[position];
     const operation = numberOf(entry.data);
     const digest = crc32c(entry.data);
@@ -130,8 +151,6 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
         this.#complain(
           `${name} applied index ${entry.index} out of order, after another node applied index ${before?.index ?? "nothing"}`,
         );
-      if (this.#positions.has(operation))
-        this.#complain(`${this.blame(operation)} is in the log twice, the second time at index ${entry.index}`);
       // An earlier position is possible: the session of a previous command in the batch may have expired.
       if (position > (this.#computedFor.get(digest) ?? position))
         this.#complain(
@@ -147,9 +166,14 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
         resultDigest,
         chain,
       });
-      if (operation === OWN_OPERATION) return chain;
-      this.#positions.set(operation, position);
-      this.onFirst?.(operation, entry.index);
+      for (const [slot, each] of this.operationsOf(operation).entries()) {
+        if (each === OWN_OPERATION) continue;
+        if (this.#positions.has(each))
+          this.#complain(`${this.blame(each)} is in the log twice, the second time at index ${entry.index}`);
+        this.#positions.set(each, position);
+        this.#results.set(each, slots === null ? resultDigest : crc32c(slots.resultAt(slot)));
+        this.onFirst?.(each, entry.index);
+      }
       return chain;
     }
     if (known.index !== entry.index || known.term !== entry.term || known.digest !== digest) {
@@ -296,14 +320,18 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     evidence?.applying(
       this.#name,
       this.position,
-      entries.map(({ index, data }) => ({ index, operation: numberOf(data), command: data.slice(NUMBER_BYTES) })),
+      entries.map(({ index, data }) => ({
+        index,
+        operations: this.#applyOrder.operationsOf(numberOf(data)),
+        command: data.slice(NUMBER_BYTES),
+      })),
     );
     const before = this.#stateVersion;
     const results = this.inner.apply(commands);
     if (before > 0 && this.#stateVersion > before) this.#applyOrder.onMigrated?.(this.#stateVersion);
     evidence?.applied(this.#name, this.inner, results);
     for (const [at, entry] of entries.entries()) {
-      this.chain = this.#applyOrder.applied(this.#name, this.position, entry, results[at]);
+      this.chain = this.#applyOrder.applied(this.#name, this.position, entry, results[at], slotsOf(this.inner, results[at]));
       this.position += 1;
       this.appliedIndex = entry.index;
     }

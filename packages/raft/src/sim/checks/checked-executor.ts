@@ -1,13 +1,16 @@
 /**
  * Wraps a versioned state machine's executor, as apply-order-checker.ts wraps the machine. It moves each command's operation number
- * to the entry that replaces the command, and runs the machine's code with simulated clocks and randomness.
+ * to the entry that has the command's slot, and runs the machine's code with simulated clocks and randomness.
  *
  * It checks Exactly once (docs/internals/invariants.md): a leader does not run a command that its state already contains, or that
  * its pipeline has already run.
  */
-import { type Batch, type Executor, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
+import { type Batch, type Executor, executorOf, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
+import { countSlots, Slots } from "../../runtime/api/slots.js";
+import type { StateMachine } from "../../runtime/api/state-machine.js";
+import { bytesOf } from "../../runtime/api/typed-call.js";
 import { type Surroundings, within } from "../ports/controlled-globals.js";
-import { NUMBER_BYTES, numbered, numberOf, OWN_OPERATION } from "./numbering.js";
+import { NUMBER_BYTES, numberOf, OWN_OPERATION } from "./numbering.js";
 
 /** What the wrapper needs from the machine's wrapper. */
 export interface ExecutorOwner {
@@ -16,8 +19,8 @@ export interface ExecutorOwner {
   /** How many commands the state contains. */
   readonly position: () => number;
   readonly contains: (operation: number) => boolean;
-  /** Reports an entry, and the position in the order that it was computed for. */
-  readonly computed: (entry: Uint8Array, position: number) => void;
+  /** Returns the numbered entry for these operations, which was computed for this position in the order. */
+  readonly computed: (operations: readonly number[], data: Uint8Array, position: number) => Uint8Array;
   readonly complain: (text: string) => never;
   blame(operation: number): string;
 }
@@ -42,6 +45,7 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
     get refusedReads() {
       return inner.refusedReads;
     },
+    slotsIn: slotsBehindNumber(inner.slotsIn),
     status: () => run(() => inner.status()),
     warnings: () => run(() => inner.warnings()),
     lead(context): MachineLeader {
@@ -63,9 +67,18 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
   };
 }
 
+function slotsBehindNumber(slotsIn: Executor["slotsIn"]): Executor["slotsIn"] {
+  return (data) => slotsIn(data.subarray(NUMBER_BYTES));
+}
+
 /** Whether the state has a later version than the code. It does not rely on `refusal`, which is under test. */
 export function isOutdated(executor: Executor): boolean {
   return executor.status().stateVersion > executor.code.version;
+}
+
+/** Null unless the result has the outcomes of several commands. */
+export function slotsOf(machine: StateMachine, result: Uint8Array | undefined): Slots | null {
+  return executorOf(machine) !== undefined && result !== undefined && countSlots(result) > 0 ? new Slots(result) : null;
 }
 
 /** Whether the code needs a migration, so that its machine's state cannot be read. */
@@ -76,33 +89,37 @@ export function isAhead(executor: Executor | null | undefined): boolean {
 function checkedBatch(batch: Batch, pipeline: Computed, owner: ExecutorOwner): Batch {
   const { name, surroundings, complain } = owner;
   const { executed } = pipeline;
-  const entryOf = (operation: number, data: Uint8Array): Uint8Array => {
-    const entry = numbered(operation, data);
-    owner.computed(entry, pipeline.position);
-    pipeline.position += 1;
-    return entry;
-  };
+  const entryOf = (operations: readonly number[], data: Uint8Array): Uint8Array =>
+    owner.computed(operations, data, pipeline.position++);
+  /** The operation in each slot since the last `take`. */
+  const added: number[] = [];
   function* own(): Generator<Uint8Array | null> {
     const entries = within(surroundings, () => batch.own[Symbol.iterator]());
     for (;;) {
       const next = within(surroundings, () => entries.next());
       if (next.done === true) return;
-      yield next.value === null ? null : entryOf(OWN_OPERATION, next.value);
+      yield next.value === null ? null : entryOf([OWN_OPERATION], next.value);
     }
   }
   return {
     own: own(),
     commands: batch.commands,
-    execute(command, origin) {
-      const operation = numberOf(command);
-      if (owner.contains(operation) || executed.has(operation)) complain(`${name} ran ${owner.blame(operation)} a second time`);
+    hasSlots: batch.hasSlots,
+    add(call, slot) {
+      const command = call && bytesOf(call);
+      const operation = command === null ? OWN_OPERATION : numberOf(command);
+      if (command !== null && (owner.contains(operation) || executed.has(operation)))
+        complain(`${name} ran ${owner.blame(operation)} a second time`);
       executed.add(operation);
-      return entryOf(
-        operation,
-        within(surroundings, () => batch.execute(command.subarray(NUMBER_BYTES), origin)),
-      );
+      added.push(operation);
+      within(surroundings, () => batch.add(command?.subarray(NUMBER_BYTES) ?? null, slot));
     },
-    decline: (command) => entryOf(numberOf(command), batch.decline(command.subarray(NUMBER_BYTES))),
+    take() {
+      const { entries, counts } = batch.take();
+      const numbered = entries.map((data, position) => entryOf(added.splice(0, counts[position]), data));
+      if (added.length > 0) complain(`${name} gave ${owner.blame(added[0] as number)} no slot`);
+      return { entries: numbered, counts };
+    },
     slice: (step) => batch.slice(step),
   };
 }

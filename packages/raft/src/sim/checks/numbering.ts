@@ -5,6 +5,9 @@ export const NUMBER_BYTES = 8;
 /** The number of every entry that a versioned machine appends by itself, such as a timer. Clients count from 1. */
 export const OWN_OPERATION = 0;
 
+/** An entry that several operations share gets a number from here on. */
+export const FIRST_SHARED = 2 ** 40;
+
 /** A command with its number. */
 export function numbered(operation: number, command: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(NUMBER_BYTES + command.length);

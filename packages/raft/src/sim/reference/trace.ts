@@ -24,6 +24,7 @@ import type {
   MemberId,
   Message,
   ProposeRequest,
+  ProposeResponse,
   RaftEvent,
   SnapshotMetadata,
   Term,
@@ -47,12 +48,16 @@ export interface TraceEntry {
 
 /** The messages of core/message.ts, with entries and commands as digests and without the bytes of snapshots. */
 export type TraceMessage =
-  | Exclude<Message, AppendEntries | HeartbeatResponse | InstallSnapshot | ProposeRequest | ChangeRequest | EntryStatusResponse>
+  | Exclude<
+      Message,
+      AppendEntries | HeartbeatResponse | InstallSnapshot | ProposeRequest | ProposeResponse | ChangeRequest | EntryStatusResponse
+    >
   | (Omit<HeartbeatResponse, "grantsLease"> & { readonly promised: boolean })
   | (Omit<AppendEntries, "entries"> & { readonly entries: readonly TraceEntry[] })
   | (Omit<InstallSnapshot, "data"> & { readonly length: number })
   | (Omit<EntryStatusResponse, "entry"> & { readonly entry: TraceEntry | null })
-  | (Omit<ProposeRequest, "commands" | "entryType"> & { readonly commands: readonly number[] })
+  | (Omit<ProposeRequest, "apart" | "commands" | "entryType"> & { readonly commands: readonly number[] })
+  | Omit<ProposeResponse, "counts">
   /** The requested change appears in the configuration that the leader appends. */
   | Omit<ChangeRequest, "change">;
 

@@ -80,8 +80,12 @@ export function traceMessage(message: Message): TraceMessage {
     case "EntryStatusResponse":
       return { ...message, entry: message.entry === null ? null : traceEntry(message.entry) };
     case "ProposeRequest": {
-      const { commands, entryType: _, ...rest } = message;
+      const { commands, entryType: _, apart: _apart, ...rest } = message;
       return { ...rest, commands: commands.map(digestOf) };
+    }
+    case "ProposeResponse": {
+      const { counts: _, ...rest } = message;
+      return rest;
     }
     case "ChangeRequest": {
       const { change: _, ...rest } = message;

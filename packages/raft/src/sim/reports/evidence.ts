@@ -4,8 +4,9 @@
  */
 import type { Index, Micros } from "../../core/types.js";
 import { executorOf } from "../../runtime/api/executor.js";
+import type { Slots } from "../../runtime/api/slots.js";
 import type { StateMachine } from "../../runtime/api/state-machine.js";
-import { isAhead } from "../checks/checked-executor.js";
+import { isAhead, slotsOf } from "../checks/checked-executor.js";
 import { OWN_OPERATION } from "../checks/numbering.js";
 import type { WriteOperation } from "../workloads/workload.js";
 import { copyState, differences, type StateCopy, valueText } from "./state-diff.js";
@@ -22,7 +23,8 @@ const LAST_COMMANDS = 3;
 /** A command that a node is about to apply. */
 export interface Step {
   readonly index: Index;
-  readonly operation: number;
+  /** Several if they share a batch entry. */
+  readonly operations: readonly number[];
   readonly command: Uint8Array;
 }
 
@@ -31,6 +33,7 @@ interface SeenStep extends Step {
   readonly at: Micros;
   /** Null until `apply` has returned. */
   result: Uint8Array | null;
+  slots?: Slots | null;
 }
 
 export interface EvidenceLine {
@@ -70,7 +73,10 @@ export class Evidence {
 
   applied(name: string, machine: StateMachine, results: readonly (Uint8Array | undefined)[]): void {
     const { position, steps } = this.#batch;
-    for (const [offset, step] of steps.entries()) step.result = results[offset]?.slice() ?? new Uint8Array();
+    for (const [offset, step] of steps.entries()) {
+      step.result = results[offset]?.slice() ?? new Uint8Array();
+      step.slots = slotsOf(machine, step.result);
+    }
     if (!this.#isLarge) this.sawState(name, position + steps.length, machine);
   }
 
@@ -111,7 +117,7 @@ export class Evidence {
   lines(): readonly EvidenceLine[] {
     const { position, steps } = this.#batch;
     const named = this.blamed ?? Number.NaN;
-    const isNamed = ({ operation }: Step): boolean => operation === named;
+    const isNamed = ({ operations }: Step): boolean => operations.includes(named);
     // If two nodes disagree about an operation, show both results.
     const blamed = [steps.find(isNamed), this.#steps.find(isNamed)];
     const [divergence] = this.#differences.values();
@@ -125,14 +131,18 @@ export class Evidence {
       .sort((one, other) => one.index - other.index)
       .map((step) => ({
         at: step.at,
-        text: `${step.name} applies operation ${step.operation} at index ${step.index}: ${this.#callText(step)}`,
+        text: `${step.name} applies operation ${step.operations.join(", ")} at index ${step.index}: ${this.#callText(step)}`,
       }));
     const unapplied = blamed[1] === undefined ? this.#operations.get(named) : undefined;
     if (unapplied !== undefined) lines.push({ at: this.#now(), text: `operation ${named} is ${operationText(unapplied)}` });
     return [...lines, ...this.#differences.values()];
   }
 
-  #callText({ operation, command, result }: SeenStep): string {
+  #callText({ operations, command, result, slots }: SeenStep): string {
+    return operations.map((operation, slot) => this.#slotText(operation, command, slots?.resultAt(slot) ?? result)).join("; ");
+  }
+
+  #slotText(operation: number, command: Uint8Array, result: Uint8Array | null): string {
     const write = this.#operations.get(operation);
     if (operation === OWN_OPERATION) return "a timer, a migration or the initial state";
     const call = write === undefined ? valueText(command) : operationText(write);

@@ -104,6 +104,8 @@ export class Clients<Machine extends StateMachine, State> {
   readonly #pending = new Set<PendingRequest<Machine>>();
   readonly history: Operation[] = [];
   readonly #reads: ObservedRead<Machine>[] = [];
+  /** The operation whose client has seen each index. */
+  readonly #revealed = new Map<number, number>();
   /** Checksums of the commands that clients sent, by operation number. */
   readonly #commandDigests = new Map<number, number>();
   readonly #notExecuted = new Set<number>();
@@ -317,7 +319,7 @@ export class Clients<Machine extends StateMachine, State> {
     };
     // Half of the clients are named callers, which gives each its own fairness queue.
     const caller = client.number % 2 === 0 ? "" : `client ${client.number}`;
-    submitProposal(node.host, command, this.#options.plan.timeoutMs, settle, caller);
+    submitProposal(node.host, command, this.#options.plan.timeoutMs, settle, caller, 0, revealsIndex(number));
   }
 
   /**
@@ -356,18 +358,22 @@ export class Clients<Machine extends StateMachine, State> {
     };
     return {
       command,
+      revealsIndex: revealsIndex(number),
       done: ({ index, result }) => {
         const position = applyOrder.positionOf(number);
         if (applyOrder.order[position]?.index !== index)
           complain(
             `${applyOrder.blame(number)} was acknowledged at index ${index}, but another operation was applied at that index`,
           );
-        if (crc32c(result) !== applyOrder.order[position]?.resultDigest)
+        if (crc32c(result) !== applyOrder.resultDigestOf(number))
           complain(`the client of ${applyOrder.blame(number)} received a different result than the state machines returned`);
         if (position < minPosition)
           complain(
             `${applyOrder.blame(number)} was applied at position ${position}, but a request that completed before it began had already seen position ${minPosition}`,
           );
+        const other = revealsIndex(number) ? this.#revealed.get(index) : undefined;
+        if (other !== undefined) complain(`the clients of ${applyOrder.blame(other)} and ${number} both saw index ${index}`);
+        if (revealsIndex(number)) this.#revealed.set(index, number);
         this.acknowledged.set(number, index);
         this.#observedPosition = Math.max(this.#observedPosition, position + 1);
         client.lastIndex = index;
@@ -524,4 +530,9 @@ function outputOf(write: WriteOperation, result: Uint8Array): unknown {
 
 function textOf(value: unknown): string {
   return JSON.stringify(value) ?? "undefined";
+}
+
+/** The other operations are like the typed calls of a versioned machine, which can share an entry. */
+function revealsIndex(operation: number): boolean {
+  return operation % 4 === 0;
 }

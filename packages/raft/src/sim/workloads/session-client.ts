@@ -28,6 +28,7 @@ import type { ReachableNode } from "./clients.js";
 /** A command and its callbacks. One of `done`, `refused` and `unknown` is called, once. */
 export interface SessionWrite {
   readonly command: Uint8Array;
+  readonly revealsIndex: boolean;
   readonly done: (result: ProposeResult) => void;
   readonly refused: (error: RaftError | null) => void;
   readonly unknown: () => void;
@@ -213,14 +214,19 @@ export class SessionClient<Machine extends StateMachine> {
         sequence: firstSequence + offset,
         lowestWaiting: firstSequence,
       });
-      session.propose(write.command, timeoutMs, (error, result) => {
-        if (!acceptResponse()) return;
-        if (error?.code === "sessionExpired") expired = true;
-        if (error?.outcome !== "not-executed") write.inDoubt = true;
-        if (result !== null) this.#onResult(write, result, sentAt);
-        else if (error?.code === "resultUnavailable" && error.outcome === "executed") this.#onResultUnavailable(write);
-        onSettled();
-      });
+      session.propose(
+        write.command,
+        timeoutMs,
+        (error, result) => {
+          if (!acceptResponse()) return;
+          if (error?.code === "sessionExpired") expired = true;
+          if (error?.outcome !== "not-executed") write.inDoubt = true;
+          if (result !== null) this.#onResult(write, result, sentAt);
+          else if (error?.code === "resultUnavailable" && error.outcome === "executed") this.#onResultUnavailable(write);
+          onSettled();
+        },
+        write.revealsIndex,
+      );
     };
     const gap = plan.gapMicros ?? 0;
     for (const [offset, write] of burst.writes.entries()) {

@@ -50,11 +50,10 @@ export class PipelineCoverage {
     this.#observeLeaders(executor, (entry) => {
       counts.ranAhead += 1;
       this.#unapplied.set(stampOf(entry), { machine, expired: expired(), snapshots });
-      return entry;
     });
   }
 
-  #observeLeaders(executor: Executor, ranAhead: (entry: Uint8Array) => Uint8Array): void {
+  #observeLeaders(executor: Executor, ranAhead: (entry: Uint8Array) => void): void {
     const lead = executor.lead.bind(executor);
     executor.lead = (context) => {
       const leader = lead(context);
@@ -64,7 +63,12 @@ export class PipelineCoverage {
         const batch = begin(isAhead);
         if (wasAhead && batch.commands === "hold") this.#counts.drainedForMigration += 1;
         wasAhead = isAhead;
-        return isAhead ? { ...batch, execute: (command, origin) => ranAhead(batch.execute(command, origin)) } : batch;
+        const take = () => {
+          const taken = batch.take();
+          for (const entry of taken.entries) ranAhead(entry);
+          return taken;
+        };
+        return isAhead ? { ...batch, take } : batch;
       };
       return leader;
     };

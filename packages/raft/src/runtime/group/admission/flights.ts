@@ -51,9 +51,10 @@ export class Flights {
     this.bytes += bytes;
   }
 
-  placed(id: number, firstIndex: Index): void {
+  /** `entries` is less than the number of commands if they share entries. */
+  placed(id: number, firstIndex: Index, entries?: number): void {
     const flight = this.#flights.get(id);
-    if (flight !== undefined) flight.lastIndex = firstIndex + flight.commands - 1;
+    if (flight !== undefined) flight.lastIndex = firstIndex + (entries ?? flight.commands) - 1;
   }
 
   sentAt(id: number): Micros | undefined {

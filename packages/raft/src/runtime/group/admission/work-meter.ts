@@ -1,13 +1,13 @@
 /**
  * Measures what a command costs, where the cost arises. The three kinds of work overlap, so the largest counts:
  *
- *   apply = (time of a batch − fixed time of a batch) / entries
+ *   apply = (time of a batch − fixed time of a batch) / commands
  *   run   = time of a versioned leader's commands / commands
- *   link  = min(latency − minimum RTT, time of the log's bytes at 2 Mbit/s) / entries applied meanwhile
+ *   link  = min(latency − minimum RTT, time of the log's bytes at 2 Mbit/s) / commands applied meanwhile
  *
  *   commit wait = max(time to commit and store an entry + fixed time of a batch, minimum RTT)
  *
- * For example, if batches of 10 and 30 entries take 200 and 360 ms to apply, an entry costs 8 ms, and the other 120 ms count as
+ * For example, if batches of 10 and 30 commands take 200 and 360 ms to apply, a command costs 8 ms, and the other 120 ms count as
  * commit wait. The times include the turns that other groups and the application take in between. The costs outlive a term.
  */
 import type { Raft } from "../../../core/raft.js";
@@ -30,15 +30,15 @@ export class WorkMeter {
   /** A follower takes its cost from the leader. */
   readonly run = new CostEstimate();
   #batches = 0;
-  #entries = 0;
+  #commands = 0;
   /** The totals when the current round began. A round is the flight of one batch, and rounds do not overlap. */
-  #round: { readonly start: Micros; readonly entries: number; readonly bytes: number } | null = null;
+  #round: { readonly start: Micros; readonly commands: number; readonly bytes: number } | null = null;
   #minRtt: Micros = Number.POSITIVE_INFINITY;
   readonly #recent = { at: 0, own: 0, all: 0 };
   #own = 0;
   #probe: { readonly index: Index; readonly since: Micros } | null = null;
   #storeMicros: Micros = 0;
-  /** This member's share of the entries in the last round. */
+  /** This member's share of the commands in the last round. */
   latestShare = 1;
 
   constructor(raft: Raft, host: Pick<ProcessServices, "appliedBytes">) {
@@ -56,16 +56,16 @@ export class WorkMeter {
     return Math.max(this.#storeMicros + this.#fixed.micros, Number.isFinite(this.#minRtt) ? this.#minRtt : 0);
   }
 
-  /** A member keeps its recent share of the entries, and can always claim an equal one. */
+  /** A member keeps its recent share of the commands, and can always claim an equal one. */
   get share(): number {
     const { own, all } = this.#recent;
     return Math.max(own / Math.max(1, own, all), 1 / Math.max(1, this.#raft.configuration.members.length));
   }
 
   /**
-   * How many entries of a backlog to apply at once. Their callers get their results together, and reads wait until then. `gap` is
+   * How many commands of a backlog to apply at once. Their callers get their results together, and reads wait until then. `gap` is
    * the time that other code has taken since the previous batch, which each further split would cost again. Every second batch is twice
-   * as large, because with equal sizes a fixed cost could not be told from the cost of the entries. The square root bounds
+   * as large, because with equal sizes a fixed cost could not be told from the cost of the commands. The square root bounds
    * the number of splits until then.
    */
   batchSize(backlog: number, gap: Micros): number {
@@ -80,14 +80,14 @@ export class WorkMeter {
     this.#link.active(now);
   }
 
-  applied(entries: readonly Entry[], start: Micros, now: Micros): void {
+  applied(entries: readonly Entry[], commands: number, start: Micros, now: Micros): void {
     for (const { data } of entries) this.#host.appliedBytes += data.length;
     this.#apply.active(start);
     this.run.active(start);
     this.#batches++;
-    this.#entries += entries.length;
-    this.#fixed.add(entries.length, now - start, now);
-    this.#apply.add(entries.length, Math.max(0, now - start - this.#fixed.micros), now);
+    this.#commands += commands;
+    this.#fixed.add(commands, now - start, now);
+    this.#apply.add(commands, Math.max(0, now - start - this.#fixed.micros), now);
   }
 
   /** Another leader is at another distance. */
@@ -98,7 +98,7 @@ export class WorkMeter {
   }
 
   sent(now: Micros): void {
-    this.#round ??= { start: now, entries: this.#entries, bytes: this.#host.appliedBytes };
+    this.#round ??= { start: now, commands: this.#commands, bytes: this.#host.appliedBytes };
   }
 
   /** Returns true if the batch has ended a round. */
@@ -109,15 +109,15 @@ export class WorkMeter {
     if (round === null || sentAt < round.start) return false;
     const slowMicros = (this.#host.appliedBytes - round.bytes) * SLOW_MICROS_PER_BYTE;
     const linkMicros = Math.min(now - sentAt - this.#minRtt, slowMicros);
-    this.#link.add(this.#entries - round.entries, linkMicros, now);
+    this.#link.add(this.#commands - round.commands, linkMicros, now);
     const recent = this.#recent;
     const weight = weightAfter(now - recent.at);
     recent.own = weight * recent.own + this.#own;
-    recent.all = weight * recent.all + this.#entries;
+    recent.all = weight * recent.all + this.#commands;
     recent.at = now;
-    this.latestShare = this.#own / Math.max(1, this.#own, this.#entries);
+    this.latestShare = this.#own / Math.max(1, this.#own, this.#commands);
     this.#own = 0;
-    this.#entries = 0;
+    this.#commands = 0;
     this.#round = null;
     return true;
   }

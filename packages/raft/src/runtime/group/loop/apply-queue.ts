@@ -1,6 +1,8 @@
 /** Passes committed entries to the state machine. A long backlog takes several turns, so that messages and timers run in between. */
 import type { Raft } from "../../../core/raft.js";
 import type { Entry, Micros } from "../../../core/types.js";
+import { executorOf } from "../../api/executor.js";
+import { MAX_SLOTS } from "../../api/slots.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Clock } from "../../ports.js";
 import type { WorkMeter } from "../admission/work-meter.js";
@@ -36,6 +38,8 @@ export class ApplyQueue {
   /** When work on the current batch began. Within a backlog, that is the end of the previous batch. */
   #applyingSince: Micros | null = null;
   #isStopped = false;
+  /** The number of commands in a range of the log. */
+  #counted = { from: 0, to: 0, commands: 0 };
   /** Set while the state machine yields to the log. See `#pause`. */
   yieldsUntil: Micros | null = null;
   snapshots: Pick<SnapshotWork, "considerTaking" | "countUntilDue"> | null = null;
@@ -43,11 +47,12 @@ export class ApplyQueue {
   constructor(parts: ApplyParts, scheduleTurn: () => void) {
     this.#parts = parts;
     this.#scheduleTurn = scheduleTurn;
-    this.#settle = (index, term, result, reply) => parts.proposals.applied(index, term, result, reply);
+    this.#settle = (index, term, result, reply, batch) => parts.proposals.applied(index, term, result, reply, batch);
   }
 
+  /** The number of commands in the backlog. */
   get length(): number {
-    return this.#backlog.length;
+    return this.#commandsIn(this.#backlog);
   }
 
   get isReady(): boolean {
@@ -65,7 +70,7 @@ export class ApplyQueue {
       const entries = this.#backlog;
       const start = clock.now();
       this.#applyingSince ??= start;
-      const size = meter.batchSize(entries.length, start - this.#applyingSince);
+      const size = this.#entriesFor(entries, meter.batchSize(this.#commandsIn(entries), start - this.#applyingSince));
       const count = Math.min(size, this.snapshots?.countUntilDue(entries) ?? entries.length);
       const batch = count === entries.length ? entries : entries.slice(0, count);
       this.#backlog = entries.slice(count);
@@ -75,6 +80,36 @@ export class ApplyQueue {
       this.snapshots?.considerTaking();
       if (count === size || runner.isBusy) return this.#pause(start);
     }
+  }
+
+  #commandsIn(entries: readonly Entry[]): number {
+    let commands = 0;
+    for (const entry of entries) commands += this.#parts.runner.commandsIn(entry);
+    return commands;
+  }
+
+  /** How many of the entries it takes to reach this many commands. Infinity if they have fewer. */
+  #entriesFor(entries: readonly Entry[], commands: number): number {
+    let left = commands;
+    for (const [position, entry] of entries.entries()) {
+      left -= this.#parts.runner.commandsIn(entry);
+      if (left <= 0) return position + 1;
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+
+  /** The number of commands that are committed, but not applied. It is exact only if it could exceed `limit`. */
+  lag(limit: number): number {
+    const { raft, runner } = this.#parts;
+    const { commitIndex, lastApplied } = raft;
+    if ((commitIndex - lastApplied) * MAX_SLOTS <= limit || executorOf(runner.machine) === undefined)
+      return commitIndex - lastApplied;
+    // Every call asks, so the entries are counted once per change.
+    if (this.#counted.from !== lastApplied) this.#counted = { from: lastApplied, to: lastApplied, commands: 0 };
+    const counted = this.#counted;
+    for (; counted.to < commitIndex && counted.commands <= limit; counted.to += 1)
+      counted.commands += runner.commandsIn(raft.entryAt(counted.to + 1));
+    return counted.commands + commitIndex - counted.to;
   }
 
   /** Runs one step of a batch that the state machine has not finished. */
@@ -111,7 +146,7 @@ export class ApplyQueue {
     const last = entries.at(-1);
     if (last === undefined) return;
     const now = clock.now();
-    meter.applied(entries, this.#applyingSince ?? now, now);
+    meter.applied(entries, this.#commandsIn(entries), this.#applyingSince ?? now, now);
     this.#applyingSince = this.#backlog.length > 0 ? now : null;
     raft.applied(now, last.index);
     reads.applied(last.index);

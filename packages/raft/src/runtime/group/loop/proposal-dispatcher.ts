@@ -4,9 +4,11 @@ import type { ProposeResponse } from "../../../core/message.js";
 import type { Raft } from "../../../core/raft.js";
 import type { ProposeOutcome, ProposeRefusal } from "../../../core/replication/log-append.js";
 import type { MemberId, Micros } from "../../../core/types.js";
+import { bytesOf } from "../../api/typed-call.js";
 import type { Clock } from "../../ports.js";
 import { type Admission, MAX_BATCH_BYTES, URGENT_COUNT } from "../admission/admission.js";
-import type { Execution, Request } from "../machine/execution.js";
+import type { Execution } from "../machine/execution.js";
+import type { Request } from "../machine/job-list.js";
 import { notExecuted } from "../outcomes.js";
 import type { Proposal } from "../proposals/proposal.js";
 import type { Proposals } from "../proposals/proposals.js";
@@ -134,7 +136,7 @@ export class ProposalDispatcher {
     // This is unique within the term, and uses up no request ID.
     const id = -raft.lastLogIndex;
     const batch = this.#admission.take(id, MAX_PER_TURN, this.#admission.window.batchBytes, now);
-    const commands = batch.map((proposal) => proposal.command);
+    const commands = batch.map((proposal) => bytesOf(proposal.command));
     this.#handleOutcome(id, batch, raft.propose(now, commands, batch[0]?.entryType));
     return !this.#isBlocked;
   }
@@ -154,18 +156,20 @@ export class ProposalDispatcher {
       from: raft.id,
       entryType: batch[0]?.entryType ?? "command",
       commands: batch.map((proposal) => proposal.command),
+      apart: revealing(batch),
       respond: (outcome) => this.#handleOutcome(requestId, proposals.takeForwarded(requestId), outcome),
     };
   };
 
   #forward(): boolean {
-    const { raft, clock, proposals, leadership, newRequestId } = this.#parts;
+    const { raft, clock, proposals, execution, leadership, newRequestId } = this.#parts;
     const { leaderId } = raft;
     const now = clock.now();
     const requestId = newRequestId();
     const batch = this.#admission.take(requestId, BATCH_COUNT, this.#admission.window.batchBytes, now);
-    const commands = batch.map((proposal) => proposal.command);
-    if (leaderId === null || !raft.forward(now, requestId, commands, batch[0]?.entryType)) {
+    const commands = batch.map((proposal) => bytesOf(proposal.command));
+    const apart = leaderId !== null && execution?.knowsSlots(leaderId) === true ? revealing(batch) : undefined;
+    if (leaderId === null || !raft.forward(now, requestId, commands, batch[0]?.entryType, apart)) {
       this.#handleOutcome(requestId, batch, { refusal: "notLeader" });
       return false;
     }
@@ -182,16 +186,20 @@ export class ProposalDispatcher {
   }
 
   /** Handles the leader's response to forwarded commands. */
-  handleResponse({ requestId, firstIndex, entryTerm, refusal }: ProposeResponse): void {
+  handleResponse({ requestId, firstIndex, counts, entryTerm, refusal }: ProposeResponse): void {
     const { raft, clock, proposals } = this.#parts;
     const batch = proposals.takeForwarded(requestId);
-    this.#handleOutcome(requestId, batch, refusal === null ? { firstIndex, term: entryTerm } : { refusal });
+    this.#handleOutcome(
+      requestId,
+      batch,
+      refusal === null ? { firstIndex, term: entryTerm, ...(counts && { counts }) } : { refusal },
+    );
     if (refusal !== null) return;
     this.linkBusyAt = clock.now();
     // The leader appends requests in order, so the responses to earlier ones would have come first.
     this.#presumeLost((this.#admission.flights.sentAt(requestId) ?? 0) - 1);
     // If the response came late, some entries were applied before their index was known.
-    const already = Math.min(raft.lastApplied, firstIndex + batch.length - 1);
+    const already = Math.min(raft.lastApplied, firstIndex + (counts ?? batch).length - 1);
     if (already >= firstIndex) proposals.placedLate(already);
   }
 
@@ -201,8 +209,8 @@ export class ProposalDispatcher {
       this.#admission.flights.drop(requestId);
       if (batch.length > 0) this.#refused(batch, outcome.refusal);
     } else {
-      this.#admission.flights.placed(requestId, outcome.firstIndex);
-      this.#parts.proposals.placed(batch, outcome.firstIndex, outcome.term);
+      this.#admission.flights.placed(requestId, outcome.firstIndex, outcome.counts?.length);
+      this.#parts.proposals.placed(batch, outcome.firstIndex, outcome.term, outcome.counts);
     }
   }
 
@@ -233,4 +241,11 @@ export class ProposalDispatcher {
       schedule();
     }
   }
+}
+
+/** The positions of the commands whose callers see their index. */
+function revealing(batch: readonly Proposal[]): number[] {
+  const positions: number[] = [];
+  for (const [position, { revealsIndex }] of batch.entries()) if (revealsIndex) positions.push(position);
+  return positions;
 }

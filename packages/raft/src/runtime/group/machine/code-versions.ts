@@ -7,13 +7,13 @@
  */
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId, Term } from "../../../core/types.js";
-import { type CodeVersion, type Executor, pendingMigration } from "../../api/executor.js";
+import { BATCH_FORMAT, type CodeVersion, type Executor, pendingMigration } from "../../api/executor.js";
 import type { MigrationFailure } from "../../wire/notes.js";
 import { encodeNote, MAX_FAILURE_CHARACTERS } from "../../wire/payload.js";
-import type { GroupContext } from "../context.js";
+import type { GroupContext, GroupPeers } from "../context.js";
 
-/** The newest format of log entries that every supported peer protocol version can apply. */
-const ENTRY_FORMAT = 2;
+/** The peer protocol version that added batch entries. Every supported version before it can apply entry format 2. */
+export const BATCH_PROTOCOL = 15;
 /** The peer protocol version that added the notes `replicaClosing` and `migrationFailed`. */
 const DEPLOY_NOTES = 15;
 
@@ -36,7 +36,7 @@ export class CodeVersions {
     this.#group = group;
     this.#raft = raft;
     this.#executor = executor;
-    this.#own = { ...executor().code, entryFormat: ENTRY_FORMAT };
+    this.#own = { ...executor().code, entryFormat: BATCH_FORMAT };
   }
 
   /** Sends the announcement ahead of a message to the leader. It is repeated, because a lost connection may drop it. */
@@ -86,8 +86,12 @@ export class CodeVersions {
     const hello = this.#group.hostProcess.peers.helloOf(member);
     const known = this.#announced.get(member);
     return hello !== null && known?.boot === hello.boot && known.code !== null
-      ? { ...known.code, entryFormat: ENTRY_FORMAT }
+      ? { ...known.code, entryFormat: this.knowsBatches(member) ? BATCH_FORMAT : 2 }
       : null;
+  }
+
+  knowsBatches(member: MemberId): boolean {
+    return speaksTo(this.#group.hostProcess.peers, member, BATCH_PROTOCOL);
   }
 
   /** Whether the member has announced that it is closing, and has not been seen to start again. */
@@ -99,7 +103,7 @@ export class CodeVersions {
   /** True for the previous leader if its protocol version cannot say whether it has handed over in order to close. */
   mayBeClosing(member: MemberId): boolean {
     const { peers } = this.#group.hostProcess;
-    return member === this.#lastLeader && !peers.speaks(peers.connectionTo(member, "main") ?? "", DEPLOY_NOTES);
+    return member === this.#lastLeader && !speaksTo(peers, member, DEPLOY_NOTES);
   }
 
   /** Whether the member is closing, outdated or ahead. Code that is newer than this member's may have any migration. */
@@ -140,4 +144,9 @@ export class CodeVersions {
     const failure = this.#failure;
     if (failure !== null && this.migrationFailure !== null) this.#send(to, { kind: "migrationFailed", failure }, DEPLOY_NOTES);
   }
+}
+
+/** Whether the member is connected, and supports this protocol version. */
+export function speaksTo(peers: Pick<GroupPeers, "connectionTo" | "speaks">, member: MemberId, version: number): boolean {
+  return peers.speaks(peers.connectionTo(member, "main") ?? "", version);
 }

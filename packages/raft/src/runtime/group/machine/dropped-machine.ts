@@ -18,6 +18,6 @@ export function standInFor(machine: StateMachine): StateMachine & WithExecutor {
 /** No closure may refer to the executor, which holds the state. */
 function lastReportOf(executor: Executor): Executor {
   const status = executor.status();
-  const { code, refusal, nextMigration } = executor;
-  return { code, refusal, nextMigration, refusedReads: 0, status: () => status, warnings: () => [], lead: refuse };
+  const { code, refusal, nextMigration, slotsIn } = executor;
+  return { code, refusal, nextMigration, slotsIn, refusedReads: 0, status: () => status, warnings: () => [], lead: refuse };
 }

@@ -4,10 +4,13 @@
  *
  * The session table is updated by the same entries, and is captured and restored together with the machine.
  */
+
+import { decoding } from "../../../core/bytes.js";
 import { invariant } from "../../../core/invariants.js";
 import type { SnapshotMetadata } from "../../../core/output.js";
 import type { Entry, Index, Micros, Term } from "../../../core/types.js";
-import { executorOf, type WithExecutor } from "../../api/executor.js";
+import { executorOf, malformedEntry, type WithExecutor } from "../../api/executor.js";
+import { countSlots, Slots } from "../../api/slots.js";
 import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../../api/state-machine.js";
 import type { Clock } from "../../ports.js";
 import { type SessionReply, type SessionStep, SessionTable } from "../session-table/table.js";
@@ -17,8 +20,21 @@ import { standInFor } from "./dropped-machine.js";
 import { type CheckpointOwner, changedRecords, recordsOf } from "./durable-machine.js";
 import { checkChunk, checkIterable, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";
 
-/** Called for every applied entry, with the command's result or the outcome of a session request. */
-export type AppliedCallback = (index: Index, term: Term, result: Uint8Array | undefined, reply: SessionReply | undefined) => void;
+/** The outcomes of the commands that share an entry. */
+export interface AppliedSlots {
+  readonly slots: Slots;
+  /** By slot. Null if no slot has a session. */
+  readonly replies: readonly (SessionReply | undefined)[] | null;
+}
+
+/** Called for every applied entry, with the command's result, the outcome of a session request, or those of several commands. */
+export type AppliedCallback = (
+  index: Index,
+  term: Term,
+  result: Uint8Array | undefined,
+  reply: SessionReply | undefined,
+  batch?: AppliedSlots,
+) => void;
 
 /** What a snapshot chunk belongs to. Session chunks come first. */
 export type SnapshotPart = "sessions" | "machine";
@@ -40,6 +56,8 @@ interface Batch {
   readonly commands: readonly CommittedEntry[];
   /** The session table's decision for each session entry. */
   readonly requests: ReadonlyMap<Index, SessionStep> | null;
+  /** Null unless the machine is versioned. Otherwise, a result that looks like slots is just a result. */
+  readonly table: SessionTable | null;
 }
 
 /** A batch that the machine applies in steps. */
@@ -55,7 +73,7 @@ export class MachineRunner<Machine extends StateMachine> {
   readonly #context: DurableContext | null;
   #machine: Machine;
   #sessions: SessionTable;
-  /** The command bytes and entries applied since the last snapshot, which drive the snapshot policy. */
+  /** The bytes and commands applied since the last snapshot, which drive the snapshot policy. */
   bytesSinceSnapshot = 0;
   entriesSinceSnapshot = 0;
   /** True while an on-disk state machine is receiving a snapshot. No transaction may stay open during that time. */
@@ -150,12 +168,22 @@ export class MachineRunner<Machine extends StateMachine> {
     return this.#work !== null || this.droppedAt !== null;
   }
 
+  /** Limits count an entry as the commands that share it. */
+  commandsIn(entry: Pick<Entry, "data" | "type"> | null): number {
+    return (entry?.type === "command" && executorOf(this.#machine)?.slotsIn(entry.data)) || 1;
+  }
+
   /** Applies a batch. Returns false if the machine applies it in steps, in which case `applyNext` continues it. */
   apply(entries: readonly Entry[], applied: AppliedCallback): boolean {
     const { durable } = this;
     const context = this.#context;
     const last = entries.at(-1);
     if (last === undefined) return true;
+    const split = this.#firstAfterSlots(entries);
+    if (split > 0) {
+      for (let isDone = this.apply(entries.slice(0, split), applied); !isDone; ) isDone = this.applyNext();
+      return this.apply(entries.slice(split), applied);
+    }
     if (this.#index !== null) {
       if (this.isBusy || last.index !== this.#index + entries.length)
         invariant(false, "entries are applied once, in order", `${entries.length} up to ${last.index} after ${this.#index}`);
@@ -180,6 +208,17 @@ export class MachineRunner<Machine extends StateMachine> {
     });
     for (const outcome of outcomes) applied(...outcome);
     return true;
+  }
+
+  /**
+   * The position of a session entry that follows an entry with slots, or -1. Its first pass must not overtake those slots. Only a leader
+   * that runs no commands, such as a classic member that has returned, appends such an entry.
+   */
+  #firstAfterSlots(entries: readonly Entry[]): number {
+    const executor = executorOf(this.#machine);
+    const first =
+      executor === undefined ? -1 : entries.findIndex(({ type, data }) => type === "command" && executor.slotsIn(data) > 0);
+    return first < 0 ? -1 : entries.findIndex(({ type }, position) => position > first && type === "session");
   }
 
   /** Runs the next step of the batch in progress. Returns true if it was the last. */
@@ -234,6 +273,7 @@ export class MachineRunner<Machine extends StateMachine> {
     let requests: Map<Index, SessionStep> | null = null;
     for (const entry of entries) {
       this.bytesSinceSnapshot += entry.data.length;
+      this.entriesSinceSnapshot += this.commandsIn(entry);
       if (entry.type === "command") commands.push(entry);
       if (entry.type !== "session") continue;
       const request = this.#sessions.begin(entry);
@@ -241,8 +281,7 @@ export class MachineRunner<Machine extends StateMachine> {
       requests.set(entry.index, request);
       if (request.command !== null) commands.push({ index: entry.index, term: entry.term, data: request.command });
     }
-    this.entriesSinceSnapshot += entries.length;
-    return { entries, commands, requests };
+    return { entries, commands, requests, table: executorOf(this.#machine) === undefined ? null : this.#sessions };
   }
 
   /** Resets the counters of the snapshot policy. */
@@ -279,15 +318,25 @@ function end({ batch, applied, commit }: Pick<Work, "batch" | "applied" | "commi
   for (const outcome of outcomes) applied(...outcome);
 }
 
-function reportResults({ entries, requests }: Batch, results: Results, applied: AppliedCallback): void {
+function reportResults({ entries, requests, table }: Batch, results: Results, applied: AppliedCallback): void {
   let position = 0;
   for (const entry of entries) {
     const request = requests?.get(entry.index);
     const ran = request === undefined ? entry.type === "command" : request.command !== null;
     const result = ran ? results[position] : undefined;
     if (ran) position += 1;
-    applied(entry.index, entry.term, result, request?.finish(result));
+    if (table !== null && request === undefined && result !== undefined && countSlots(result) > 0)
+      applied(entry.index, entry.term, undefined, undefined, applySlots(table, entry, result));
+    else applied(entry.index, entry.term, result, request?.finish(result));
   }
+}
+
+function applySlots(table: SessionTable, entry: Entry, result: Uint8Array): AppliedSlots {
+  const decoded = decoding(() => new Slots(result));
+  if (!decoded.ok) throw malformedEntry(entry.index, decoded.reason);
+  const slots = decoded.value;
+  const replies = slots.sessions?.map((session, slot) => session && table.applySlot(entry, session, slots.resultAt(slot)));
+  return { slots, replies: replies ?? null };
 }
 
 /**

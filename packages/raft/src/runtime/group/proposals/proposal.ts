@@ -3,6 +3,7 @@ import type { Index, Micros, ProposedType, Term } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
 import { URGENT_CALLER } from "../../api/node-call-options.js";
+import type { Command } from "../../api/typed-call.js";
 import type { SessionReply } from "../session-table/table.js";
 
 /**
@@ -39,17 +40,20 @@ export interface Proposal {
   readonly entryType: ProposedType;
   /** The caller's name, or "" for all unnamed callers. */
   readonly caller: string;
-  readonly command: Uint8Array;
+  readonly command: Command;
+  /** Whether the caller sees the index, which no other caller may then see. */
+  readonly revealsIndex: boolean;
   readonly since: Moment;
   readonly timeout: Micros;
   readonly settle: SettleProposal;
   readonly waiter: unknown;
   /** If not 0, only this node may append the command, and only as leader of this term. */
   readonly onlyInTerm: Term;
-  /** `waiting` for a leader, `forwarded` to the leader with no index yet, or `placed` in the log at (index, term). */
+  /** `waiting` for a leader, `forwarded` to the leader with no index yet, or `placed` in the log at (index, term, slot). */
   state: "waiting" | "forwarded" | "placed" | "settled";
   index: Index;
   term: Term;
+  slot: number;
   /** The sequence number of the call, assigned when the proposal is accepted. */
   call: number;
   /** Its neighbours in the list that it is in. */
@@ -58,7 +62,7 @@ export interface Proposal {
 }
 
 type NewProposal = Pick<Proposal, "caller" | "command" | "entryType" | "settle" | "since" | "timeout"> &
-  Partial<Pick<Proposal, "onlyInTerm" | "waiter">>;
+  Partial<Pick<Proposal, "onlyInTerm" | "revealsIndex" | "waiter">>;
 
 /**
  * Thousands of proposals are created per turn, so they all have one shape and use a plain literal. Object spread is ten times
@@ -73,11 +77,13 @@ export function createProposal({
   settle,
   waiter = null,
   onlyInTerm = 0,
+  revealsIndex = true,
 }: NewProposal): Proposal {
   return {
     entryType,
     caller,
     command,
+    revealsIndex,
     since,
     timeout,
     settle,
@@ -86,6 +92,7 @@ export function createProposal({
     state: "waiting",
     index: 0,
     term: 0,
+    slot: 0,
     call: 0,
     previous: null,
     next: null,

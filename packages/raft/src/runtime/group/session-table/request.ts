@@ -76,6 +76,11 @@ export function encodeSessionRequest(request: SessionRequest, space?: PayloadAre
   return writer.finish();
 }
 
+/** The request as a slot of a batch entry stores it. A malformed one becomes empty. */
+export function withoutCommand(bytes: Uint8Array, request: SessionRequest | null): Uint8Array {
+  return bytes.subarray(0, request === null ? 0 : COMMAND_HEADER_BYTES);
+}
+
 /** Returns null for a malformed request. The command is a view into `bytes`. */
 export function decodeSessionRequest(bytes: Uint8Array): SessionRequest | null {
   const decoded = decoding(() => {

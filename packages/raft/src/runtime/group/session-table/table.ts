@@ -8,10 +8,13 @@
  * numbers and time to decide which commands run and which sessions expire. `finish` stores and discards results once the machine
  * has returned. Both run in log order, and neither depends on the other's pending work. The outcome is therefore independent of
  * batch boundaries, which differ between nodes.
+ *
+ * The requests in a versioned machine's batch entry come after the machine, because they count only if the entry passes its base check.
  */
 import { readStamp } from "../../../core/cluster-time.js";
 import { invariant } from "../../../core/invariants.js";
 import { EMPTY_BYTES, type Entry, type Index, type LogPosition, type Micros, type Term } from "../../../core/types.js";
+import type { SessionSlot } from "../../api/slots.js";
 import { decodeSessionRequest, type SessionCommand, type SessionLimits, type SessionRequest } from "./request.js";
 
 /** The outcome of a session request. Only `opened` and `result` can reflect a state change. */
@@ -40,12 +43,11 @@ export interface SessionStep {
   finish(result: Uint8Array | undefined): SessionReply;
 }
 
-/** A request in the log, with its entry's stamp. */
-export interface LoggedRequest {
-  readonly index: Index;
-  readonly ledFor: Micros;
-  readonly request: SessionRequest;
-}
+/**
+ * Decides the next request, which is null if it is malformed. It is exact if the request's entry gets this stamp, and if the entry that has
+ * opened its session is applied.
+ */
+export type Forecast = (request: SessionRequest | null, ledFor: Micros) => SessionSlot["decision"];
 
 /** A command that was executed. */
 interface Executed {
@@ -110,26 +112,46 @@ export class SessionTable {
   }
 
   /**
-   * Returns a function that predicts, for each request that a leader is about to append, whether its command will be executed. It
-   * runs the first pass on copies of the sessions, starting with `unapplied`: the requests of this term that follow the table's last
-   * entry. `ledFor` must not exceed the new entries' stamp. The prediction is wrong only for a session that expires in between.
+   * Both passes over a slot of a batch entry, whose changes have just been applied. The leader has made the same decision, and has run
+   * the command only if it was new.
    */
-  forecast(term: Term, ledFor: Micros, unapplied: readonly LoggedRequest[] = []): (request: SessionRequest) => boolean {
+  applySlot(entry: LogPosition, { ledFor, request: bytes, decision }: SessionSlot, result: Uint8Array): SessionReply {
+    this.#advanceTime(entry.term, ledFor);
+    // A session can have been opened since, under an ID that no client could know.
+    if (decision === "expired") return { type: "expired" };
+    const request = decodeSessionRequest(bytes);
+    const step = request === null ? replyStep({ type: "malformed" }) : this.#decide(entry, request);
+    if ((step.command !== null) !== (decision === "run"))
+      invariant(false, "a leader runs exactly the new commands of sessions", `it chose "${decision}" at index ${entry.index}`);
+    return step.finish(result);
+  }
+
+  /**
+   * Starts a forecast of the table's decisions, for a leader that has applied its whole log. It runs the first pass on copies of the
+   * sessions, and must see every request that the leader appends from then on.
+   */
+  forecast(term: Term): Forecast {
     const copy = Object.assign(new SessionTable(), { time: this.time, term: this.term, termBegan: this.termBegan });
-    const copied = new Set<Index>();
-    const decide = (request: SessionRequest, index: Index, stamp: Micros): boolean => {
-      const session = request.kind === "open" || copied.has(request.session) ? undefined : this.sessions.get(request.session);
+    // Until these are closed here too, they must not be copied again.
+    const closed = new Set<Index>();
+    return (request, ledFor) => {
+      const id = request === null || request.kind === "open" ? null : request.session;
+      const session = id === null || copy.sessions.has(id) || closed.has(id) ? undefined : this.sessions.get(id);
       if (session !== undefined) {
-        copied.add(session.id);
         copy.sessions.set(session.id, { ...session, executed: new Map(session.executed) });
         copy.#expiresAt(expiryOf(session));
       }
-      copy.#advanceTime(term, stamp);
-      return copy.#decide({ index, term }, request).command !== null;
+      copy.#advanceTime(term, ledFor);
+      if (id === null) return "respond";
+      if (!copy.sessions.has(id)) return "expired";
+      if (request?.kind === "close") {
+        for (const each of closed)
+          if (this.sessions.has(each)) break;
+          else closed.delete(each);
+        closed.add(id);
+      }
+      return copy.#decide({ index: 0, term }, request as SessionRequest).command === null ? "respond" : "run";
     };
-    for (const logged of unapplied) decide(logged.request, logged.index, logged.ledFor);
-    // No client knows the ID of a session before its entry is committed.
-    return (request) => request.kind !== "open" && decide(request, 0, ledFor);
   }
 
   #decide(entry: LogPosition, request: SessionRequest): SessionStep {
@@ -227,7 +249,7 @@ export class SessionTable {
       command,
       finish: (given) => {
         // Otherwise a retry could be answered before the original's result is stored.
-        if (index <= this.#finished) invariant(false, "results are stored in log order", `${index} after ${this.#finished}`);
+        if (index < this.#finished) invariant(false, "results are stored in log order", `${index} after ${this.#finished}`);
         this.#finished = index;
         release(session, freed);
         const result = given ?? EMPTY_BYTES;

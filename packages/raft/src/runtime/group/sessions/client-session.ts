@@ -86,7 +86,7 @@ export class ClientSession<Machine extends StateMachine> {
   }
 
   /** Returns a function that abandons the request, or null if it was refused synchronously. */
-  propose(command: Uint8Array, timeoutMs: number | undefined, settle: Settle<ProposeResult>): GiveUp | null {
+  propose(command: Uint8Array, timeoutMs: number | undefined, settle: Settle<ProposeResult>, revealsIndex = true): GiveUp | null {
     const sequence = this.#nextSequence;
     const [lowestWaiting = sequence] = this.#waiting;
     const refusal =
@@ -107,14 +107,19 @@ export class ClientSession<Machine extends StateMachine> {
     this.#waiting.add(sequence);
     let asked = false;
     const request = { kind: "command", session: this.id, sequence, lowestWaiting, command } as const;
-    const giveUp = this.#request(request, timeoutMs, (error, reply) => {
-      this.#waiting.delete(sequence);
-      if (reply !== null) this.#wasRenewed = true;
-      // The command was refused before being submitted, so its sequence number can be reused.
-      if (!asked && error?.outcome === "not-executed") this.#nextSequence = sequence;
-      if (reply?.type === "result") settle(null, reply);
-      else settle(acrossAttempts(error), null);
-    });
+    const giveUp = this.#request(
+      request,
+      timeoutMs,
+      (error, reply) => {
+        this.#waiting.delete(sequence);
+        if (reply !== null) this.#wasRenewed = true;
+        // The command was refused before being submitted, so its sequence number can be reused.
+        if (!asked && error?.outcome === "not-executed") this.#nextSequence = sequence;
+        if (reply?.type === "result") settle(null, reply);
+        else settle(acrossAttempts(error), null);
+      },
+      revealsIndex,
+    );
     asked = true;
     return giveUp;
   }
@@ -147,12 +152,18 @@ export class ClientSession<Machine extends StateMachine> {
     return refusal === null ? this.#request({ kind, session: this.id }, timeoutMs, settle) : settleNow(settle, refusal);
   }
 
-  #request(request: SessionRequest, timeoutMs: number | undefined, settle: Settle<SessionReply>): GiveUp {
-    return retryUntilKnown(this.#node, request, timeoutMs, (error, reply, inDoubt) => {
-      if (reply?.type === "expired") this.#end(expiredError(this.id, "has expired", false));
-      const failure = error ?? (reply === null || isSuccess(reply) ? null : errorOf(reply, this.id, inDoubt));
-      settle(failure, reply);
-    });
+  #request(request: SessionRequest, timeoutMs: number | undefined, settle: Settle<SessionReply>, revealsIndex = false): GiveUp {
+    return retryUntilKnown(
+      this.#node,
+      request,
+      timeoutMs,
+      (error, reply, inDoubt) => {
+        if (reply?.type === "expired") this.#end(expiredError(this.id, "has expired", false));
+        const failure = error ?? (reply === null || isSuccess(reply) ? null : errorOf(reply, this.id, inDoubt));
+        settle(failure, reply);
+      },
+      revealsIndex,
+    );
   }
 
   // ---- Keepalive ----

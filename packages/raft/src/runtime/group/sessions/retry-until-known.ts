@@ -18,6 +18,7 @@ export function retryUntilKnown(
   asked: SessionRequest,
   timeoutMs: number | undefined,
   settle: (error: RaftError | null, reply: SessionReply | null, inDoubt: boolean) => void,
+  revealsIndex = true,
 ): GiveUp {
   // Encode the request once and resend the same bytes, so that the session table treats every copy identically.
   const request = encodeSessionRequest(asked);
@@ -59,7 +60,7 @@ export function retryUntilKnown(
       if (error !== null) failed(error);
       else finish(reply === undefined ? unexplained() : null, reply ?? null);
     };
-    const submitted = submitSessionRequest(node, request, until, onReply, caller);
+    const submitted = submitSessionRequest(node, request, until, onReply, caller, revealsIndex);
     if (!responded) abandon = submitted;
   };
 

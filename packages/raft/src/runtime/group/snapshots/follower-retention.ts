@@ -10,8 +10,11 @@ import { MAX_EXCUSED_TIMEOUTS } from "../../../core/election/signs-of-life.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Progress } from "../../../core/replication/progress.js";
 import type { Index, MemberId, Micros } from "../../../core/types.js";
+import { executorOf } from "../../api/executor.js";
 import type { NodeOptions } from "../../api/options.js";
+import type { SnapshotParts } from "./snapshot-context.js";
 
+type CountedLog = Pick<SnapshotParts, "raft" | "runner">;
 type TrailingLimits = Pick<NodeOptions, "trailingEntries" | "maxTrailingBytes">;
 type WaitingLimits = TrailingLimits & Pick<NodeOptions, "snapshotLogBytes" | "maxSnapshotLogBytes" | "electionTimeoutMs">;
 
@@ -57,13 +60,14 @@ export function neededByConnected(raft: Raft, limits: WaitingLimits, now: Micros
 
 /** Like `compactionPoint`, but also retains the entries that a recently responsive follower still needs. */
 export function compactionPointForFollowers(
-  raft: Raft,
+  log: CountedLog,
   durableIndex: Index,
   limits: WaitingLimits,
   now: Micros,
   stateBytes: number,
 ): Index {
-  const usual = compactionPoint(raft, durableIndex, limits);
+  const { raft } = log;
+  const usual = compactionPoint(log, durableIndex, limits);
   let needed = usual;
   for (const progress of raft.progress.values()) {
     const { matchIndex, snapshot, unreachable } = progress;
@@ -81,13 +85,14 @@ export function compactionPointForFollowers(
 }
 
 /** The index up to which the log may be compacted, once the state up to `durableIndex` is durable. */
-export function compactionPoint(raft: Raft, durableIndex: Index, { trailingEntries, maxTrailingBytes }: TrailingLimits): Index {
-  const min = Math.max(raft.logStart.index, durableIndex - trailingEntries);
-  let bytes = 0;
+export function compactionPoint({ raft, runner }: CountedLog, durableIndex: Index, limits: TrailingLimits): Index {
+  const hasSlots = executorOf(runner.machine) !== undefined;
+  let [commands, bytes] = [0, 0];
   let index = durableIndex;
-  for (; index > min; index -= 1) {
+  for (; index > raft.logStart.index; index -= 1) {
+    commands += hasSlots ? runner.commandsIn(raft.entryAt(index)) : 1;
     bytes += raft.bytesAt(index);
-    if (bytes > maxTrailingBytes) break;
+    if (commands > limits.trailingEntries || bytes > limits.maxTrailingBytes) break;
   }
   return index;
 }

@@ -41,8 +41,8 @@ export class LogCompaction {
 
   /** Compacts the log in memory, given that the state is durable up to `index`. */
   compactTo(now: Micros, index: Index): void {
-    const { group, raft } = this.#parts;
-    this.forget(now, compactionPointForFollowers(raft, index, group.options, now, this.#work.observe().snapshotBytes));
+    const parts = this.#parts;
+    this.forget(now, compactionPointForFollowers(parts, index, parts.group.options, now, this.#work.observe().snapshotBytes));
   }
 
   /** Compacts the log in memory up to `index`, or up to the snapshot if that is lower. */

@@ -118,7 +118,7 @@ export class LogShare {
   /** A snapshot is followed by the usual compaction, which must not overtake a follower either. */
   get #maySnapshot(): boolean {
     const { group, raft } = this.#parts;
-    return this.#neededIndex >= compactionPoint(raft, raft.lastApplied, group.options) && this.#space.allowsAttempt();
+    return this.#neededIndex >= compactionPoint(this.#parts, raft.lastApplied, group.options) && this.#space.allowsAttempt();
   }
 
   #ending(done: () => void): (hasFailed: boolean) => void {

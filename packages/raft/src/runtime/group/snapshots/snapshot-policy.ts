@@ -82,7 +82,7 @@ export interface Observation {
   /** The newest snapshot, and the size of its file. An on-disk state machine's own checkpoint has no file. */
   readonly snapshotIndex: Index;
   readonly snapshotBytes: number;
-  /** The log that has been applied since the latest snapshot began. */
+  /** The log that has been applied since the latest snapshot began. An entry counts as the commands that share it. */
   readonly entries: number;
   readonly bytes: number;
   readonly writing: Writing | null;
@@ -146,16 +146,22 @@ export function decideRequest({ writing, snapshotIndex, snapshotBytes, applied }
 }
 
 /** How many of these upcoming entries form the next batch. While a snapshot is overdue, batches are not split. */
-export function countUntilDue(limits: Limits, seen: Observation, upcoming: readonly Pick<Entry, "data">[]): number {
+export function countUntilDue<Upcoming extends Pick<Entry, "data">>(
+  limits: Limits,
+  seen: Observation,
+  upcoming: readonly Upcoming[],
+  commandsIn: (entry: Upcoming) => number = () => 1,
+): number {
   if (seen.isOnDisk || isDue(limits, seen)) return upcoming.length;
   // Any of these entries may be the last part of a migration.
   const afterward = seen.isMigrating ? { ...seen, isMigrating: false } : seen;
-  let { bytes } = seen;
+  let { entries, bytes } = seen;
   let count = 0;
-  for (const { data } of upcoming) {
+  for (const entry of upcoming) {
     count += 1;
-    bytes += data.length;
-    if (isDue(limits, afterward, seen.entries + count, bytes)) break;
+    entries += commandsIn(entry);
+    bytes += entry.data.length;
+    if (isDue(limits, afterward, entries, bytes)) break;
   }
   return count;
 }

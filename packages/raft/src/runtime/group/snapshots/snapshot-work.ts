@@ -109,7 +109,7 @@ export class SnapshotWork implements Snapshotter {
 
   /** How many of these upcoming entries can be applied before a snapshot is due. */
   countUntilDue(entries: readonly Entry[]): number {
-    return countUntilDue(this.parts.group.options, this.observe(), entries);
+    return countUntilDue(this.parts.group.options, this.observe(), entries, (entry) => this.parts.runner.commandsIn(entry));
   }
 
   /** Called after every batch. */

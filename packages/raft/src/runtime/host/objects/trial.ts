@@ -1,5 +1,5 @@
 /** Runs a command on an object's initial state, as its first leader would, so that a command that throws creates no object. */
-import { type Executor, executorOf } from "../../api/executor.js";
+import { type Executor, executorOf, PLAIN_SLOT } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { sliceLimitOf } from "../../group/shared/time-slices.js";
 import type { Root } from "../host-view.js";
@@ -11,6 +11,7 @@ export function tryCommand({ options, hostProcess, running }: Root, machine: Sta
     name: options.id,
     objectName: executor.objectName,
     maxEntryBytes: options.maxEntryBytes,
+    mayUseBatches: () => true,
     slices: { run: (limit, step) => hostProcess.slices.run(sliceLimitOf(limit, running?.raft, options), step) },
     members: () => [{ name: options.id, code: executor.code }],
     nextUint32: () => hostProcess.random.nextUint32(),
@@ -23,9 +24,10 @@ export function tryCommand({ options, hostProcess, running }: Root, machine: Sta
     const executes = batch.commands === "execute";
     if (executes)
       batch.slice(() => {
-        entries.push(batch.execute(command));
+        batch.add(command, PLAIN_SLOT);
         return false;
       });
+    entries.push(...batch.take().entries);
     const results = machine.apply(entries.map((data) => ({ index: ++index, term: 1, data })));
     if (executes) return results?.at(-1) as Uint8Array;
   }

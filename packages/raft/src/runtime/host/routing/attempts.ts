@@ -1,6 +1,7 @@
 /** Sends the attempts of this host's calls to other hosts, matches the replies, and notices the attempts that will get none. */
 import { invariant } from "../../../core/invariants.js";
 import type { MemberId, Micros } from "../../../core/types.js";
+import { BATCH_PROTOCOL, speaksTo } from "../../group/machine/code-versions.js";
 import { isSameProcess } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import type { RoutedReply, RoutedRequest } from "../../wire/routed-notes.js";
@@ -44,9 +45,11 @@ export class Attempts {
   }
 
   /** The host must be up. */
-  send(owner: AttemptOwner, host: MemberId, request: RoutedRequest, now: Micros, timeout: Micros): Attempt {
+  send(owner: AttemptOwner, host: MemberId, given: RoutedRequest, now: Micros, timeout: Micros): Attempt {
     const hello = this.#root.hostProcess.peers.helloOf(host);
     invariant(hello !== null, "an attempt goes to a connected host", host);
+    const isTooNew = given.hidesIndex === true && !speaksTo(this.#root.hostProcess.peers, host, BATCH_PROTOCOL);
+    const request = isTooNew ? { ...given, hidesIndex: false } : given;
     const requestId = started(this.#root).running.driver.newRequestId();
     // Only `withdraw` removes a request from the outbox, which thus knows whether it has left.
     const unsent = this.#outbox.send(host, hello, { kind: "routedCall", requestId, timeout, request }, NEVER);

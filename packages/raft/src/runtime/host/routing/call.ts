@@ -67,6 +67,7 @@ export interface CallRequest {
   /** Present for a call through `host.objects`. */
   readonly kind?: string | undefined;
   readonly operation: RoutedRequest["operation"];
+  readonly hidesIndex?: boolean;
   readonly message: Uint8Array;
   readonly caller: string;
   readonly timeoutMs: number | undefined;
@@ -198,8 +199,8 @@ export class Call implements AttemptOwner {
     if (host === null) return this.#endRound(record);
     const isIdle = this.#local === null && this.#remote === null && !this.#isSettled;
     invariant(isIdle || this.#kind !== "command", "a routed command has one live attempt", record.name);
-    const { operation, message, caller, previous } = this.request;
-    const request = { group: record.group, operation, message, caller, seen: previous?.seen ?? null };
+    const { operation, hidesIndex, message, caller, previous } = this.request;
+    const request = { group: record.group, operation, hidesIndex, message, caller, seen: previous?.seen ?? null };
     const left = this.#kind === "watch" ? electionTimeouts(root, HOLD_TIMEOUTS) : this.#expiresAt - now;
     const isLocal = host === ownIdOf(root);
     if (this.#kind !== "command" || !isLocal) this.#startDeadline();

@@ -139,11 +139,21 @@ export class LocalReplicas {
   }
 
   #propose(serving: Serving, node: Group, command: Uint8Array, timeout: Micros, settle: SettleProposal): void {
-    const { caller } = serving.request;
+    const { caller, hidesIndex } = serving.request;
+    const revealsIndex = hidesIndex !== true;
     const timeoutMs = Math.max(1, timeout) / 1000;
     const refusal = refuseProposal(node, command, timeoutMs, caller);
     if (refusal !== null) this.#finish(serving, refusal, null);
-    else serving.proposal = acceptProposal(node, { command, timeoutMs, settle, caller, waiter: serving, onlyInTerm: 0 });
+    else
+      serving.proposal = acceptProposal(node, {
+        command,
+        timeoutMs,
+        settle,
+        caller,
+        waiter: serving,
+        onlyInTerm: 0,
+        revealsIndex,
+      });
   }
 
   /** A versioned leader logs some refusals as results. As errors, they let the caller try again. */

@@ -1,0 +1,57 @@
+/** Describes the log entries of a machine from `defineMachine`, for tools. */
+import { decoding } from "../../core/bytes.js";
+import { decodeSessionRequest, type SessionRequest } from "../../runtime/group/session-table/request.js";
+import { defaultCodec } from "../values/codec.js";
+import { splitCommand } from "../values/messages.js";
+import { readBatch, type SlotRecord } from "./batch-entry.js";
+import { BRIEF, COMPLETE, describeChanges } from "./describe-changes.js";
+import { decodeChanges, decodeEffects, decodePart, isPartEntry } from "./entries.js";
+
+export interface DescribedCommand {
+  /** Starts with the command's name. */
+  readonly text: string;
+  /** Each change in full. Null if there is no list of changes that the default codec can read. */
+  readonly changes: () => string[] | null;
+  /** The session's request in a slot of a batch entry, without its command. Null if it is malformed. */
+  readonly session?: SessionRequest | null;
+}
+
+/** Describes each command of an entry. Returns null for any other bytes. */
+export function describeCommands(data: Uint8Array): DescribedCommand[] | null {
+  const described = decoding(() => {
+    if (isPartEntry(data)) {
+      const { purpose, version, isLast } = decodePart(data);
+      return [withoutChanges(`(${isLast ? "last part" : "part"} of the ${purpose}, version ${version})`)];
+    }
+    const effects = decodeEffects(data);
+    if (effects === null) {
+      const name = splitCommand(data)?.name;
+      return name === undefined ? null : [withoutChanges(name)];
+    }
+    const { records, result } = effects;
+    if (records !== null) return readBatch({ records, result }).map(describe);
+    return [describe({ ...effects, name: Buffer.from(effects.name).toString(), session: null })];
+  });
+  return described.ok ? described.value : null;
+}
+
+function withoutChanges(text: string): DescribedCommand {
+  return { text, changes: () => null };
+}
+
+function describe({ name, result, changes, steps, session }: SlotRecord): DescribedCommand {
+  const decoded = () => (changes instanceof Uint8Array ? decodeChanges(defaultCodec, changes) : changes);
+  const outcome = [undefined, "rejected", "failed", "refused"][result[0] ?? 0];
+  const described = steps.map((step) => {
+    if (step.kind === "moves") return "allows moves";
+    if (step.kind === "version") return `migrates to version ${step.version}`;
+    if (step.kind === "add") return step.backlog === "timers" ? "sets a timer" : "emits an event";
+    return step.backlog === "timers" ? "removes a timer" : "acknowledges an event";
+  });
+  const changed = changes.length === 0 ? [] : (describeChanges(decoded, BRIEF) ?? [`${changes.length} bytes of changes`]);
+  return {
+    text: `${name} (${outcome ?? ([...changed, ...new Set(described)].join(", ") || "no changes")})`.trimStart(),
+    changes: () => (changes.length === 0 ? [] : describeChanges(decoded, COMPLETE)),
+    ...(session !== null && { session: decodeSessionRequest(session.request) }),
+  };
+}

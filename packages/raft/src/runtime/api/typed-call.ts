@@ -1,0 +1,55 @@
+/**
+ * A command that a definition's `client` or `at` has called. These calls reveal no log index, so their commands can share an entry, and on
+ * the leader they need not be encoded.
+ */
+import type { ProposeResult } from "./node.js";
+
+/** A call whose arguments the default codec is known to preserve. */
+export abstract class TypedCall {
+  readonly name: string;
+  /** A copy that nothing else refers to. */
+  readonly args: readonly unknown[];
+  /** A lower bound on the size of the encoded command. */
+  readonly length: number;
+  /** A small result of a command that has run in this process. The log then has `undefined` in its place. */
+  result: unknown;
+
+  constructor(name: string, args: readonly unknown[], length: number) {
+    this.name = name;
+    this.args = args;
+    this.length = length;
+  }
+
+  abstract encode(): Uint8Array;
+}
+
+export type Command = Uint8Array | TypedCall;
+
+/** The encoded command is at most this many times as large as a call's `length`, as for an array of `undefined`. */
+export const MAX_EXPANSION = 32;
+
+export function bytesOf(command: Command): Uint8Array {
+  return command instanceof Uint8Array ? command : command.encode();
+}
+
+type Propose<Options> = (command: Uint8Array, options?: Options) => Promise<ProposeResult>;
+type Call<Options> = (command: Command, options: Options) => Promise<Pick<ProposeResult, "result">>;
+
+/** Keyed by the function, so that a program that replaces `propose` in a wrapper still sees every command, with an index of its own. */
+const CALLS = new WeakMap<object, unknown>();
+
+/** Returns `propose`, and makes `sendCall` use `call` in its place. */
+export function withCalls<Options>(propose: Propose<Options>, call: Call<Options>): Propose<Options> {
+  CALLS.set(propose, call);
+  return propose;
+}
+
+/** Proposes a command through a node, a session or a route. The options must be valid. */
+export function sendCall<Options>(
+  target: { readonly propose: Propose<Options> },
+  command: Command,
+  options: Options,
+): ReturnType<Call<Options>> {
+  const call = CALLS.get(target.propose) as Call<Options> | undefined;
+  return call === undefined ? target.propose(bytesOf(command), options) : call(command, options);
+}
