@@ -1,5 +1,6 @@
 /** `npm run bench -- groups`: many Raft groups, when they are idle, when they are busy, when a host is lost, on 15 hosts, and while they move. */
 import { busyTable } from "./groups/busy.js";
+import { erasureTables } from "./groups/erasure.js";
 import { hostLossTable } from "./groups/host-loss.js";
 import { idleTable } from "./groups/idle.js";
 import { placementTables } from "./groups/placement.js";
@@ -10,7 +11,7 @@ import { runBench } from "./one-table.js";
 await runBench({
   name: "groups",
   about:
-    "Many Raft groups: their cost when idle, their throughput compared with Dragonboat, the loss of a host, scaling out, routes and placement.",
+    "Many Raft groups: their cost when idle, their throughput compared with Dragonboat, the loss of a host, scaling out, routes, placement and erasure.",
   numbers: {
     groups: { meaning: "the number of idle groups, or 0 to skip them", standard: 1000, low: 0, high: 2000 },
     seconds: { meaning: "how long idle groups are measured", standard: 20, low: 1, high: 600 },
@@ -39,7 +40,14 @@ await runBench({
       low: 0,
       high: 10_000,
     },
-    "routed-writes": { meaning: "the writes per second while those groups move", standard: 100, low: 1, high: 10_000 },
+    "purged-groups": {
+      meaning: "the number of small groups that six hosts purge, or 0 to skip that",
+      standard: 3000,
+      low: 0,
+      high: 10_000,
+    },
+    "large-mib": { meaning: "the size of one large group among them, in MiB", standard: 100, low: 0, high: 500 },
+    "routed-writes": { meaning: "the writes per second while groups move or are purged", standard: 100, low: 1, high: 10_000 },
   },
   async measure(numbers, { directory }) {
     const {
@@ -50,13 +58,18 @@ await runBench({
       "spread-groups": spreadGroups,
       "routed-groups": routedGroups,
       "placed-groups": placedGroups,
+      "purged-groups": purgedGroups,
     } = numbers;
     const busy = rounds === 0 ? [] : [...(await busyTable(directory, rounds)), ""];
     const hostLoss = lossGroups === 0 ? [] : [...(await hostLossTable(directory, lossGroups)), ""];
     const scaleOut = spreadGroups === 0 ? [] : [...(await scaleOutTable(directory, spreadGroups)), ""];
     const routed = routedGroups === 0 ? [] : [...(await routeTables(directory, routedGroups)), ""];
     const placed = placedGroups === 0 ? [] : [...(await placementTables(directory, placedGroups, numbers["routed-writes"])), ""];
+    const purged =
+      purgedGroups === 0
+        ? []
+        : [...(await erasureTables(directory, purgedGroups, numbers["large-mib"], numbers["routed-writes"])), ""];
     const idle = groups === 0 ? [] : [...(await idleTable(directory, groups, seconds)), ""];
-    return [...busy, ...hostLoss, ...scaleOut, ...routed, ...placed, ...idle].slice(0, -1);
+    return [...busy, ...hostLoss, ...scaleOut, ...routed, ...placed, ...purged, ...idle].slice(0, -1);
   },
 });

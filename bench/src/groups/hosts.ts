@@ -1,7 +1,7 @@
 /** Hosts, each in a process of member.ts. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { PlacementOptions } from "@quorate/raft";
+import type { PlacementOptions, RaftHostOptions } from "@quorate/raft";
 import { freePorts, until } from "@quorate/test-support";
 import { ForkedNode } from "../forked-node.js";
 import type { Methods } from "./member.js";
@@ -32,7 +32,7 @@ interface Settings {
 
 type Body<Id extends string, Result> = (
   members: Readonly<Record<Id, Member>>,
-  start: (name: Id) => Promise<void>,
+  start: (name: Id, options?: Pick<RaftHostOptions, "purgePeriodMs">) => Promise<void>,
 ) => Promise<Result>;
 
 /** Calls `body` once the hosts are open. `start` replaces a member that has exited. */
@@ -48,13 +48,13 @@ export async function withCluster<Id extends string, Result>(
   const cluster = names.slice(0, initialHosts).map((name) => ({ name, address: addressOf(name) }));
   const members = {} as Record<Id, Member>;
   const maxGroups = names.length > HOSTS.length ? 100_000 : 10_000;
-  const start = (id: Id): Promise<void> => {
+  const start = (id: Id, options = {}): Promise<void> => {
     members[id] = new Member(id, MEMBER, ["--expose-gc"], ({ error }) => error);
     const own = { id, address: addressOf(id), directory: join(directory, id), join: names.indexOf(id) >= initialHosts };
-    return members[id].call("open", { ...own, cluster, idleHeartbeatMs, maxGroups, placement }, machine);
+    return members[id].call("open", { ...own, cluster, idleHeartbeatMs, maxGroups, placement, ...options }, machine);
   };
   try {
-    await Promise.all(names.map(start));
+    await Promise.all(names.map((id) => start(id)));
     return await body(members, start);
   } finally {
     await Promise.all(Object.values<Member>(members).map((member) => member.kill()));

@@ -102,6 +102,13 @@ const METHODS = {
   async addHosts(hosts: readonly { readonly name: string; readonly address: string }[]) {
     await host.membership.add(hosts, PATIENT);
   },
+  /** Creates a group with a state of this size. */
+  async fill(name: string, mebibytes: number) {
+    await host.createGroup(name, PATIENT);
+    const text = "x".repeat(256 * 1024);
+    for (let part = 0; part < 4 * mebibytes; part += 1) await counter.at(routeOf(name), PATIENT).grow(text);
+  },
+  purge: () => host.purge(),
   retire: (name: string) => host.retire(name),
   /** The metrics are much cheaper than the status, which would delay the calls. */
   isSettledOn(hosts: number) {

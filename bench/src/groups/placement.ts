@@ -5,17 +5,17 @@ import { count } from "../markdown.js";
 import { type Member, withCluster } from "./hosts.js";
 
 const [ORIGINAL, ADDED] = [["a", "b", "c"] as const, ["d", "e", "f"] as const];
-const ALL = [...ORIGINAL, ...ADDED];
+export const ALL = [...ORIGINAL, ...ADDED];
 const REPLICAS = 3;
 const SETTLES_WITHIN_MS = 3_600_000;
-const BASELINE_MS = 15_000;
+export const BASELINE_MS = 15_000;
 /** A new host gets its leaders after 20 election timeouts, and a former member closes a group after ten. */
 const CALM_MS = 25_000;
 
 type Name = (typeof ALL)[number];
 type Members = Readonly<Record<Name, Member>>;
 
-function settled({ a }: Members, hosts: number): Promise<void> {
+export function settled({ a }: Members, hosts: number): Promise<void> {
   return until(
     () => a.call("isSettledOn", hosts),
     () => `the groups to settle on ${hosts} hosts`,
@@ -28,7 +28,7 @@ const sharesOf = (members: Members) => Promise.all(ALL.map((name) => members[nam
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 /** Waits until the leaders have stopped moving. */
-async function calm(members: Members): Promise<void> {
+export async function calm(members: Members): Promise<void> {
   for (let [before, after] = ["", "unknown"]; before !== after; ) {
     await pause(CALM_MS);
     [before, after] = [after, (await sharesOf(members)).map(({ leaders }) => leaders).join()];
@@ -36,7 +36,7 @@ async function calm(members: Members): Promise<void> {
 }
 
 /** A row of the first table. */
-async function underLoad({ a }: Members, perSecond: number, title: string, work: () => Promise<unknown>): Promise<string> {
+export async function underLoad({ a }: Members, perSecond: number, title: string, work: () => Promise<unknown>): Promise<string> {
   await a.call("startRouting", perSecond);
   const start = performance.now();
   await work();

@@ -4,10 +4,18 @@ import { Agent, createServer, type IncomingMessage, request } from "node:http";
 import { json } from "node:stream/consumers";
 import { defineMachine, type RaftHost, type RaftNode } from "@quorate/raft";
 
+const initial: { count: number; ballast?: string[] } = { count: 0 };
+
 export const counter = defineMachine({
   version: 1,
-  initial: { count: 0 },
-  commands: { add: (state) => ++state.count },
+  initial,
+  commands: {
+    add: (state) => ++state.count,
+    grow(state, text: string) {
+      state.ballast ??= [];
+      state.ballast.push(text);
+    },
+  },
   queries: { count: (state) => state.count, text: (_state, bytes: number) => "x".repeat(bytes) },
 });
 

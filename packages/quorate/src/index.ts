@@ -108,7 +108,7 @@ export interface QuorateServer extends AsyncDisposable {
    * The Raft node: its status, its events and the cluster's membership. Data is accessed through the client port. With `discover`,
    * this throws until `started` has resolved.
    */
-  readonly node: Pick<RaftNode, "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup">;
+  readonly node: Pick<RaftNode, "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup" | "purge">;
   /** The host:port on which the server listens for clients. */
   readonly clientAddress: string;
   /** Resolves with the reason if the node fails or is removed from its cluster, and otherwise never. Close the server then. */

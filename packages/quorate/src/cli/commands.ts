@@ -31,6 +31,7 @@ import { notes } from "./parsing/help-notes.js";
 import { parseWhole } from "./parsing/values.js";
 import { addPlayground } from "./playground/commands.js";
 import type { Actions } from "./program.js";
+import { addPurge } from "./purge/command.js";
 import { addCompactionFlags } from "./serve/compaction-options.js";
 import type { SimulateArgs } from "./simulate/settings.js";
 import { addWatch } from "./watch/commands.js";
@@ -45,6 +46,7 @@ export function addCommands(program: Command, addServe: () => void, actions: Act
   addStatus(program, actions, ended);
   addMember(program, actions, ended);
   addGroup(program, actions, ended);
+  addPurge(program, async (settings) => ended(await actions.purge(settings)));
   addConsole(program, async (settings) => ended(await actions.console(settings)));
   program.commandsGroup("Back up, recover and migrate:");
   addOffline(program, async (command) => ended(await actions.offline(command)));

@@ -118,6 +118,10 @@ const actions: Actions = {
     const { status } = await import("./status/run.js");
     return await status(settings, printLine);
   },
+  purge: async (settings) => {
+    const { purge } = await import("./purge/run.js");
+    return await purge(settings, printLine);
+  },
   member: async (settings) => {
     const { memberCommand } = await import("./member/member.js");
     const done = memberCommand(settings, {

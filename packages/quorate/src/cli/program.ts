@@ -20,6 +20,7 @@ import type { OfflineCommand } from "./offline/commands.js";
 import { addHelpCommands } from "./parsing/help-command.js";
 import { notes } from "./parsing/help-notes.js";
 import type { PlaygroundSettings } from "./playground/commands.js";
+import type { PurgeSettings } from "./purge/command.js";
 import { addServeFlags, type ServeArgs, type ServeSettings, serveSettings } from "./serve/options.js";
 import type { SimulateSettings } from "./simulate/settings.js";
 import type { Environment } from "./sources/environment.js";
@@ -33,6 +34,7 @@ export interface Actions {
   readonly dev: (plan: DevPlan) => Promise<ExitCode>;
   readonly status: (settings: StatusSettings) => Promise<ExitCode>;
   readonly member: (settings: MemberSettings) => Promise<ExitCode>;
+  readonly purge: (settings: PurgeSettings) => Promise<ExitCode>;
   /** Commands for keys and values. */
   readonly kv: (settings: KvSettings) => Promise<ExitCode>;
   readonly watch: (settings: WatchSettings) => Promise<ExitCode>;

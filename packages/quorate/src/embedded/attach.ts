@@ -22,7 +22,7 @@ const STARTUP_MS = 2000;
 /** A store's socket was requested, but a node, replica or host runs in the directory. */
 export class RunsCustomMachine extends CallError {
   constructor() {
-    const remedy = "of the commands with --data, only status, member and backup work on it";
+    const remedy = "of the commands with --data, only status, member, backup and purge work on it";
     super(CallCode.UNAVAILABLE, `it runs a custom state machine, not the key-value store: ${remedy}`, false);
   }
 }

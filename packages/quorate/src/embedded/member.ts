@@ -4,7 +4,10 @@ import { type Channel, invalid, StoreError } from "../client/index.js";
 import type { QuorateServer, Readiness } from "../server/index.js";
 
 /** The part of a `RaftNode` that an embedded store exposes. Data is accessed through the store. */
-export type StoreNode = Pick<RaftNode, "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup">;
+export type StoreNode = Pick<
+  RaftNode,
+  "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup" | "purge"
+>;
 
 export interface Member {
   readonly channel: Channel;

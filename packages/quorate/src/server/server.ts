@@ -226,7 +226,8 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     },
     clientAddress: port?.address ?? "",
     routes: pipeline.methods,
-    localHttp: async () => (await import("./local-http.js")).createLocalHttp(await consoles.localRoutes(), notReadyReason),
+    localHttp: async () =>
+      (await import("./local-http.js")).createLocalHttp(await consoles.localRoutes(), notReadyReason, () => backendNow().node),
     endpoints: pipeline.endpoints,
     metrics,
     started,

@@ -523,7 +523,7 @@ describe("invalid input gives a one-line error and exit code 2, and runs nothing
     [["member", "lst"], "unknown command 'lst' (did you mean list?); see quorate member --help"],
     [
       ["help", "srve"],
-      "unknown command 'srve': the commands are dev, serve, etcd, status, member, group, console, log, backup, restore, recover, import, export, get, put, del, txn, compact, alarm, watch, lock, lead, jobs, locks, unlock, user, role, auth, reset-password, playground, simulate, check, help; see quorate --help",
+      "unknown command 'srve': the commands are dev, serve, etcd, status, member, group, purge, console, log, backup, restore, recover, import, export, get, put, del, txn, compact, alarm, watch, lock, lead, jobs, locks, unlock, user, role, auth, reset-password, playground, simulate, check, help; see quorate --help",
     ],
     [
       ["help", "member", "lst"],

@@ -8,6 +8,7 @@ export * from "./api/errors.js";
 export type * from "./api/node.js";
 export type * from "./api/node-options.js";
 export type { NodeOptions } from "./api/options.js";
+export type * from "./api/purge.js";
 export type { CommittedEntry, StateMachine } from "./api/state-machine.js";
 export { type ErrorReason, StructuredError } from "./api/structured-error.js";
 export type { Stopwatch } from "./api/time-limit.js";

@@ -3,5 +3,8 @@
 /** Responds with `{ reason }`: what the member is waiting for, or null if it is ready. */
 export const READINESS_PATH = "/quorate/v1/readiness";
 
+/** A POST with the query parameter `timeoutMs` calls `node.purge`, and responds with its result. */
+export const PURGE_PATH = "/quorate/v1/purge";
+
 /** `quorate console` sets this header on every request, to "true" if its console may take actions. */
 export const ACTIONS_HEADER = "quorate-console-actions";

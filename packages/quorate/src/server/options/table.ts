@@ -176,6 +176,10 @@ export const SERVER_OPTIONS = {
   trailingEntries: nodeNumber("trailingEntries", {
     help: "the number of log entries to retain after taking a snapshot, so that slow followers can catch up",
   }),
+  /** The longest time that compacted history stays on this member's disk. Default 86,400,000 (one day). */
+  purgePeriodMs: nodeNumber("purgePeriodMs", {
+    help: "remove deleted and overwritten values from the disk within this time after their history is compacted",
+  }),
   /** Limits the total rate at which this member, as leader, sends snapshots to followers. Unlimited by default. */
   snapshotBytesPerSecond: nodeNumber("snapshotBytesPerSecond", {
     flag: "snapshot-send-bytes",

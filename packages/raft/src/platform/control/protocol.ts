@@ -27,7 +27,7 @@ export interface ControlRequest<
    * `describe` returns a `Description`. If it gets a timeout, a host also locates the groups of which it is not a member. `readiness`
    * takes a timeout too. The others call the method of the same name, of the node or the host.
    */
-  readonly method: "backup" | "stepDown" | "transferLeadership" | MembershipMethod | Extra;
+  readonly method: "backup" | "purge" | "stepDown" | "transferLeadership" | MembershipMethod | Extra;
   /** The arguments before the options. */
   readonly args?: readonly unknown[];
   /** Without `signal` and `onProgress`. Canceling the call aborts the signal, and progress arrives as items. */

@@ -51,7 +51,7 @@ export class ControlCall<Reply extends ControlReply = ControlReply> {
   }
 }
 
-export type ControlledNode = Pick<RaftNode, "status" | "membership" | "backup" | "stepDown" | "transferLeadership">;
+export type ControlledNode = Pick<RaftNode, "status" | "membership" | "backup" | "purge" | "stepDown" | "transferLeadership">;
 
 /** Resolves with the result of the call. `unsupported` creates the error for a method of a later release. */
 export async function callNode(
@@ -65,6 +65,7 @@ export async function callNode(
     return call.sendAll(node.backup(...(args as Parameters<typeof node.backup>)), (chunk) => ({
       item: Buffer.from(chunk).toString("base64"),
     }));
+  if (method === "purge") return node.purge({ ...options, signal });
   if (method === "stepDown") return node.stepDown();
   if (method === "transferLeadership") return node.transferLeadership({ ...options, signal });
   const change = MEMBERSHIP_METHODS.find((each) => each === method);

@@ -61,6 +61,7 @@ const NODE_CALL_OPTIONS = {
   "membership.add": { ...CHANGE, learner: BOOLEAN },
   "a membership change": CHANGE,
   backup: { local: BOOLEAN, takenAt: STRING },
+  purge: REQUEST,
   events: { except: listOf(STRING) },
   close: { handOver: BOOLEAN },
   "a route's call": COMMAND,

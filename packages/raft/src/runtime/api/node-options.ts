@@ -180,6 +180,12 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    * long it was away. 0 to 64 GiB, default 64 MiB.
    */
   readonly maxTrailingBytes?: number;
+  /**
+   * The longest time that a running member keeps deleted or overwritten data on its disk. Every half period, a member that has
+   * written anything replaces its log and snapshots by the current state. 1,000 to 315,360,000,000, default 86,400,000
+   * (one day).
+   */
+  readonly purgePeriodMs?: number;
   /** The size of the chunks in which a snapshot is sent to a follower, one at a time. 1 byte to 16 MiB, default 1 MiB. */
   readonly snapshotChunkBytes?: number;
   /**

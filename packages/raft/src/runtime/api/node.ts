@@ -4,6 +4,7 @@ import type { RaftEvent } from "../../core/event.js";
 import type { Index, Role, Term } from "../../core/types.js";
 import type { LeaderHint, RaftError } from "./errors.js";
 import type { MachineStatus } from "./executor.js";
+import type { PurgeOptions, PurgeResult } from "./purge.js";
 import type { StateMachine } from "./state-machine.js";
 
 /** The subset of `AbortSignal` that the library uses, so that its types do not depend on Node.js or the DOM. */
@@ -500,6 +501,16 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
    * ```
    */
   backup(options?: NodeBackupOptions | string): AsyncIterableIterator<Uint8Array> & AsyncDisposable;
+  /**
+   * Removes all data that was deleted or overwritten before the call from the disks of all members, instead of within `purgePeriodMs`.
+   * Other calls continue meanwhile. The result names what is out of reach, such as a member that is down. On a host, it purges all groups.
+   *
+   * ```ts
+   * const { outOfReach } = await node.purge();
+   * for (const { member, message } of outOfReach) console.warn(member, message);
+   * ```
+   */
+  purge(options?: PurgeOptions): Promise<PurgeResult>;
   status(): NodeStatus;
   /**
    * The node's metrics in Prometheus's text format. See docs/guides/monitoring.md.

@@ -7,6 +7,7 @@ import { encodeUtf8 } from "../../core/utf8.js";
 import { parseAddress } from "./address.js";
 import { checkOptionNames, invalidOption, invalidValue, shown } from "./given-options.js";
 import { checkFactory } from "./machine-factory.js";
+import { DAY_MS } from "./node-call-options.js";
 import type { Founder, PeerTlsOptions, RaftNodeOptions, TlsPolicy } from "./node-options.js";
 import {
   FUNCTION,
@@ -44,6 +45,7 @@ export const NUMERIC_OPTIONS = {
   snapshotChunkBytes: [MEBIBYTE, 1, 16 * MEBIBYTE],
   snapshotBytesPerSecond: [MEBIBYTE * MEBIBYTE, 65_536, MEBIBYTE * MEBIBYTE],
   segmentBytes: [64 * MEBIBYTE, 65_536, 1024 * MEBIBYTE],
+  purgePeriodMs: [DAY_MS, 1000, 3650 * DAY_MS],
   priority: [1, 0, 100],
   clockDriftPerMille: [100, 0, 500],
 } as const satisfies { readonly [name: string]: readonly [number, number, number] };

@@ -24,6 +24,7 @@ import type {
   TransferOptions,
 } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
+import type { PurgeResult } from "../api/purge.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { bytesOf, type Command, MAX_EXPANSION, withCalls } from "../api/typed-call.js";
 import type { Group } from "../group/group.js";
@@ -133,6 +134,10 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     stepDown: () => node.stepDown(),
     backup: (options) =>
       interruptible(backup(node, optionsOf("backup", typeof options === "string" ? { takenAt: options } : options))),
+    purge: rejecting((options) => {
+      const { timeoutMs, signal } = optionsOf("purge", options);
+      return promised<PurgeResult>(node, signal, (settle) => node.hostProcess.purge(timeoutMs, settle));
+    }),
     status: () => node.status(),
     metrics: () => metricsOf(node),
     readiness,

@@ -10,6 +10,7 @@ import type { RaftNodeOptions } from "../api/node-options.js";
 import { type HostObjects, type ObjectKinds, readKinds } from "../api/object-kinds.js";
 import { BOOLEAN, readOption, STRING } from "../api/option-rules.js";
 import { checkGroupName, checkNodeOptions, HOST_OPTION_NAMES, NEEDED } from "../api/options.js";
+import type { PurgeOptions, PurgeResult } from "../api/purge.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import { unexplained } from "../group/outcomes.js";
@@ -257,6 +258,17 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
    * ```
    */
   rebuildReplica(group: string, host: string, options?: Omit<RetireOptions, "onProgress">): Promise<void>;
+  /**
+   * Removes all data that was deleted or overwritten before the call from the disks of all hosts, instead of within `purgePeriodMs`.
+   * That includes removed groups and their names. Other calls continue meanwhile. The result names what is out of reach, such as a host
+   * that is down.
+   *
+   * ```ts
+   * const { outOfReach } = await host.purge();
+   * for (const { member, message } of outOfReach) console.warn(member, message);
+   * ```
+   */
+  purge(options?: PurgeOptions): Promise<PurgeResult>;
   /** Like `RaftNode.failed`, for the whole host. If a single group fails, only that group's `failed` resolves. */
   readonly failed: Promise<RaftError>;
   status(): RaftHostStatus;
@@ -425,6 +437,7 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
     status: () => ({ host: root.status(), groups: describeGroups(host, closing !== null), placement: host.placer.status() }),
     ...retirementApi(host, warn),
     metrics,
+    purge: (options) => root.purge(options),
     failed: root.failed,
     events: () => root.events(),
     close: rejecting(close),

@@ -17,6 +17,7 @@ import { type Executor, executorOf } from "../api/executor.js";
 import { checkEntryLimit, createMachine } from "../api/machine-factory.js";
 import type { NodeEvent, NodeStatus } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
+import type { PurgeResult } from "../api/purge.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { GROUP } from "../log/group-log.js";
 import { memberName, memberOf } from "../member-id.js";
@@ -31,6 +32,7 @@ import { Lifecycle } from "./lifecycle.js";
 import type { MembershipWork } from "./membership/membership.js";
 import { type BackupSource, openBackup } from "./online-backup.js";
 import { failOpening, finishOpening, loadGroup } from "./opening.js";
+import type { GiveUp, Settle } from "./outcomes.js";
 import { receiveMessage } from "./peers/incoming-messages.js";
 import { updatePeers } from "./peers/needed-peers.js";
 import { receiveNote } from "./peers/peer-notes.js";
@@ -59,6 +61,7 @@ export interface GroupProcess extends ProcessServices {
   /** True if the `onEvent` listeners of its groups write to the application's logger. */
   hasLogger?: boolean;
   checkPeers(addresses: readonly string[], done: (error: RaftError | null) => void): void;
+  purge(timeoutMs: number | undefined, settle: Settle<PurgeResult>): GiveUp | null;
   storageOf(group: StoredGroup): Task<NodeStorage>;
   giveUpDirectory(group: Pick<Group, "number">, done: () => void): void;
   begin(group: Group, loaded: LoadedState<StateMachine>): void;

@@ -220,6 +220,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       idleHeartbeatMicros: this.#options.idleHeartbeatMicros,
       newWatch: (hostProcess) => new SilenceWatch(hostProcess),
       others: (find) => this.#reconciler.findGroups(find),
+      purge: { idleData: () => this.#reconciler.idleData(), eraseNames: () => this.#reconciler.eraseNames() },
       stoppedGroups: () => this.#stoppedGroups(),
       onNote: (from, note) => this.#received(from, note),
       holdsRootMessage: (from, message, deliver) => this.formats.holds(from, message, deliver),

@@ -108,6 +108,13 @@ export class SpareSegment {
     if (isKept) this.#hasRecycled = true;
   }
 
+  /** Durably removes the obsolete segment that is waiting to be recycled. A failed `reuse` can have left one too. */
+  *dropRecycled(): Task<void> {
+    this.#hasRecycled = false;
+    yield* remove(this.#disk, RECYCLED_PATH);
+    yield* perform((done) => this.#disk.syncDirectory(LOG_FOLDER, done));
+  }
+
   /** Prepares the spare, unless it is ready. A failure is reported when the spare is taken. */
   *prepare(size: number): Task<void> {
     this.#spare ??= yield* this.#fillWithZeros(size);

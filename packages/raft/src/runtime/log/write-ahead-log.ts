@@ -27,6 +27,7 @@ import {
   writeMultiSegment,
   writeSegment,
 } from "./joint-segments.js";
+import { LogPurge } from "./log-purge.js";
 import type { Owner } from "./owner-block.js";
 import { readBack } from "./read-back.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
@@ -150,6 +151,25 @@ export class WriteAheadLog {
   /** The size of the latest batch. */
   #batchBytes = 0;
   #scratch = new Uint8Array(64 * 1024);
+  /** `PurgedLog` describes these two. */
+  #changes = 0;
+  #rewrittenIn = 0;
+  readonly purge = new LogPurge({
+    changes: () => this.#changes,
+    rewrittenIn: () => this.#rewrittenIn,
+    waitWhile: (condition) => this.#waitWhile(condition),
+    watchQueue: () => {
+      const before = new Set([...this.#writing, ...this.#queue]);
+      return () => [...this.#writing, ...this.#queue].some((write) => before.has(write));
+    },
+    endSegment: () => this.#endSegment(),
+    holders: (through) => {
+      const sealed = this.#full.all.filter(({ id }) => id <= through);
+      return [...new Set(sealed.flatMap((each) => [...each.highest.keys()].filter((group) => this.#holds(group, each))))];
+    },
+    moveEntries: (groups) => this.#moveEntries(groups),
+    removeObsolete: () => this.#removeAllObsolete(),
+  });
 
   /** `full` lists all existing segments, oldest first. */
   constructor(options: LogOptions, { id, sequence, checksum, groups }: LogEnd, full: readonly Segment[]) {
@@ -287,7 +307,7 @@ export class WriteAheadLog {
     this.#pump();
     yield* this.#awaitWrites(groups, isCancelled);
     for (const segment of [...this.#full.all, this.#active]) for (const group of groups) segment?.highest.delete(group);
-    this.#purge();
+    this.#removeObsolete();
   }
 
   *#awaitWrites(groups: readonly number[], isCancelled: () => boolean): Task<void> {
@@ -303,6 +323,7 @@ export class WriteAheadLog {
   /** Permanently removes a group. The next segment header omits it, and its entries no longer keep segments alive. */
   forget(group: number): void {
     this.#groups.delete(group);
+    this.#changes += 1;
     const others = this.#queue.filter((waiting) => waiting.group !== group);
     this.#queue.splice(0, this.#queue.length, ...others);
   }
@@ -428,7 +449,7 @@ export class WriteAheadLog {
           for (const { group, batch } of this.#withoutRemovedGroups(taken)) this.#updateBounds(group, batch, active.highest);
           this.#count(batchBytes(taken));
           this.#finished(taken, first);
-          this.#purge();
+          this.#removeObsolete();
         } else {
           this.#retryOrFail(error, () => this.#writeMultiSegment(taken));
         }
@@ -438,7 +459,10 @@ export class WriteAheadLog {
 
   #updateBounds(group: number, batch: GroupWrite["batch"], highest: Map<number, Index>): void {
     const state = this.#group(group);
-    setBounds(state, boundsAfter(state, batch));
+    const after = boundsAfter(state, batch);
+    if (after.last.index !== state.last.index || after.last.term !== state.last.term || after.start.index !== state.start.index)
+      this.#changes += 1;
+    setBounds(state, after);
     const last = batch.entries.at(-1);
     if (last === undefined) return;
     highest.set(group, Math.max(highest.get(group) ?? 0, last.index));
@@ -484,6 +508,7 @@ export class WriteAheadLog {
       const state = this.#groups.get(group);
       // The group's log was rewritten in full, so it needs no earlier segment.
       if (state !== undefined && batch.logStart?.keepSuffix === false) state.beginsIn = segment;
+      if (batch.logStart !== null && batch.entries.length > 0) this.#rewrittenIn = this.#active?.id ?? segment;
     }
     for (const [group, ticket] of newest) {
       const state = this.#groups.get(group);
@@ -539,13 +564,13 @@ export class WriteAheadLog {
         if (error !== null) return this.#retryOrFail(error, () => this.#switchSegment(needed, then, size));
         this.#progressedAt = this.#options.clock.now();
         then();
-        this.#purge();
+        this.#removeObsolete();
       },
     );
   }
 
   /** Writes go on in the active segment until the next one is ready. If the disk has no room for it, the log does not shrink. */
-  #prepareToShrink(): void {
+  #prepareToShrink(prepared?: (error: Error | null) => void): void {
     if (this.#state === "failed" || this.#isClosing) return;
     const spare = this.#spare;
     const size = this.#shrunkSize;
@@ -558,6 +583,7 @@ export class WriteAheadLog {
       (error) => {
         this.#mustShrink ||= error === null;
         this.#pump();
+        prepared?.(error);
       },
     );
   }
@@ -667,7 +693,7 @@ export class WriteAheadLog {
     );
   }
 
-  #purge(): void {
+  #removeObsolete(): void {
     for (const segment of this.#full.all)
       for (const group of segment.runs.keys()) if (!this.#holds(group, segment)) segment.runs.delete(group);
     this.#full.purge(
@@ -675,12 +701,16 @@ export class WriteAheadLog {
       () => {
         this.#settleClosing();
         if (this.#isClosing) return;
-        const pinning = this.#full.pinning();
-        for (const group of pinning) this.#groups.get(group)?.handler?.onPinning?.();
-        this.#carryForward.start(pinning, () => (this.#isClosing ? this.#settleClosing() : this.#pump()));
+        this.#moveEntries(this.#full.pinning());
         for (const { handler } of this.#groups.values()) handler?.onSegment?.();
       },
     );
+  }
+
+  /** Has the entries of these groups rewritten at the end of the log. */
+  #moveEntries(groups: readonly number[]): void {
+    for (const group of groups) this.#groups.get(group)?.handler?.onPinning?.();
+    this.#carryForward.start(groups, () => (this.#isClosing ? this.#settleClosing() : this.#pump()));
   }
 
   /** The state of a group that is not running, and whose entries are all in full segments. Null for any other group. */
@@ -709,6 +739,34 @@ export class WriteAheadLog {
   /** Whether a segment has entries that a group has not released. It may need the segment for longer, until a header records that. */
   #holds(group: number, segment: Segment): boolean {
     return this.#needs(group, segment) && (segment.highest.get(group) ?? 0) > this.#group(group).start.index;
+  }
+
+  // ---- Purging: log-purge.ts describes these ----
+
+  /** Pauses at least once, so the log is still writable when this returns. */
+  *#waitWhile(condition: () => boolean): Task<void> {
+    do {
+      yield* this.#pause(POLL_MICROS, () => this.#isClosing || this.#state === "failed");
+      if (this.#state === "awaitingSpace") throw new Error("the disk is full");
+    } while (condition());
+  }
+
+  *#endSegment(): Task<number> {
+    yield* this.#waitWhile(() => false);
+    const ended = this.#nextId - 1;
+    yield* perform((prepared) => this.#prepareToShrink(prepared));
+    yield* this.#waitWhile(() => this.#mustShrink || this.#state === "awaitingSegment");
+    return ended;
+  }
+
+  *#removeAllObsolete(): Task<number> {
+    yield* this.#waitWhile(() => this.#full.isBusy);
+    this.#removeObsolete();
+    yield* this.#waitWhile(() => this.#full.isBusy);
+    const oldest = this.#full.all[0]?.id ?? this.#nextId - 1;
+    // This also waits until a recycled file that has become the spare is filled with zeros.
+    yield* perform((done) => this.#segmentWork.run(() => this.#spare.dropRecycled(), done));
+    return oldest;
   }
 
   // ---- Closing ----

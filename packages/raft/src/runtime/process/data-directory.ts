@@ -13,6 +13,7 @@ import type { Checkpoint } from "../group/machine/durable-machine.js";
 import { type FoundSnapshots, openSnapshots } from "../group/snapshots/snapshot-store.js";
 import type { NodeStorage, StoredGroup } from "../group/storage.js";
 import { GROUP, type RecoveredGroup } from "../log/group-log.js";
+import type { LogPurge } from "../log/log-purge.js";
 import { type OpenedLog, openLog } from "../log/open-log.js";
 import { foreignOwner, type Owner } from "../log/owner-block.js";
 import { listFolder } from "../log/read.js";
@@ -96,6 +97,9 @@ export interface Directory {
   /** Whether the directory is durably marked against release 0.13.0 (host/format-gate.ts). */
   readonly hasDepartureFormats: boolean;
   markForDepartures(): Task<void>;
+  readonly logPurge: LogPurge;
+  /** Closing the directory waits for `body`. The first group must not have stopped. */
+  whileLocked(body: () => Task<void>): Task<void>;
 }
 
 export function* openDirectory(options: DirectoryOptions, own: StoredGroup, others?: FindOthers): Task<Directory> {
@@ -323,6 +327,8 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
       yield* perform((done) => note({ mark: MARK.departures }, done));
       hasDepartureFormats = true;
     },
+    logPurge: log.purge,
+    whileLocked: (body) => perform((done) => writes.run(body, done)),
     refuses: (group) => refusals.has(group),
     readLogs: (wanted, isCancelled) => readLogs(opened, wanted, isCancelled),
     eraseLogs: (wanted, recovering, isCancelled) => eraseLogs(opened, wanted, recovering, isCancelled),

@@ -3,6 +3,7 @@
 import type { Message } from "../../core/message.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import type { PeerHello } from "../ports.js";
+import type { Task } from "../task.js";
 import type { Summoner } from "../wire/messages.js";
 import type { Echo, HostNote } from "../wire/notes.js";
 import type { RoutedNote } from "../wire/routed-notes.js";
@@ -22,10 +23,28 @@ export interface PeerWatch {
   heartbeatsDueSince(member: MemberId): Micros;
 }
 
+/** A group's data that no running replica keeps up to date. */
+export interface IdleData {
+  readonly group: number;
+  /** Names the group, and says why its data stays and what to do about it. */
+  readonly subject: string;
+  readonly text: string;
+  /** What is expected to happen to it without an operator. */
+  readonly change: "starts" | "leaves" | "none";
+}
+
+/** A host's part in a purge (purge/pass.ts). Both calls throw once the host is closing. */
+export interface HostPurge {
+  idleData(): readonly IdleData[];
+  /** Removes the names of removed groups from the host's own files. */
+  eraseNames(): Task<void>;
+}
+
 export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   /** See RaftOptions. Requires that peer processes are monitored. */
   readonly idleHeartbeatMicros: Micros;
   readonly others: FindOthers;
+  readonly purge?: HostPurge;
   /** The numbers of the groups whose local replica has failed, been closed, or cannot be started. */
   readonly stoppedGroups?: () => readonly number[];
   readonly onNote?: (from: MemberId, note: HostNote) => void;

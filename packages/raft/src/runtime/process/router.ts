@@ -5,6 +5,7 @@ import { GROUP } from "../log/group-log.js";
 import { memberOf } from "../member-id.js";
 import type { Clock, Hello, PeerHello } from "../ports.js";
 import { isRequestToLeader, summonerOf } from "../wire/messages.js";
+import type { PurgeNote } from "../wire/notes.js";
 import { decodePayload, encodeNote, isHostNote } from "../wire/payload.js";
 import { isRoutedNote } from "../wire/routed-notes.js";
 import type { ClusterBootstrap } from "./cluster-bootstrap.js";
@@ -25,6 +26,7 @@ export interface RouterParts {
   readonly manyGroups: ManyGroups | null;
   readonly watch: PeerWatch | null;
   readonly flush: () => void;
+  readonly onPurgeNote: (from: MemberId, note: PurgeNote) => void;
 }
 
 export class Router {
@@ -54,6 +56,8 @@ export class Router {
     if (decoded.kind === "address") return peers.noteAddress(hello, decoded.address);
     if (isHostNote(decoded)) return manyGroups?.onNote?.(memberOf(hello), decoded);
     if (isRoutedNote(decoded)) return manyGroups?.onRoutedNote?.(hello, decoded);
+    if (decoded.kind === "purgeRequest" || decoded.kind === "purgeResponse")
+      return this.#parts.onPurgeNote(memberOf(hello), decoded);
     if (decoded.kind === "founding") return bootstrap.received(hello, decoded.notice);
     if (decoded.kind === "peerLog" && decoded.group === GROUP) this.#notePriority(memberOf(hello), decoded.peerLog.priority);
     if (decoded.kind === "message" && decoded.group === GROUP && manyGroups !== null) {

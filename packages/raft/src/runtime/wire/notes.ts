@@ -171,6 +171,19 @@ export interface RebuildResponse {
 
 export type RebuildNote = RebuildQuery | RebuildResponse;
 
+export const FINDING_KINDS = ["member", "replica", "file", "database", "session"] as const;
+
+/** A place that a member could not purge (`OutOfReach`). */
+export interface PurgeFinding {
+  readonly kind: (typeof FINDING_KINDS)[number];
+  readonly message: string;
+}
+
+/** Asks a member to purge its directory (process/purge/purge-calls.ts). `findings` is null until it has finished. */
+export type PurgeNote =
+  | { readonly kind: "purgeRequest"; readonly requestId: number }
+  | { readonly kind: "purgeResponse"; readonly requestId: number; readonly findings: readonly PurgeFinding[] | null };
+
 /** The notes that only hosts exchange. */
 export type HostNote =
   | SurveyNote

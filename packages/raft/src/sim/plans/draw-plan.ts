@@ -40,6 +40,7 @@ export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
     ...drawOptions(random),
     ...drawLimits(forSessions),
     ...drawTransfers(new SeededRandom(seed, 53)),
+    ...drawPurges(new SeededRandom(seed, 83)),
     leases,
     clockDriftPerMille: limits.clocks === "outside" ? 10 : 100,
   };
@@ -263,6 +264,11 @@ function drawOptions(
     maxPendingProposals: random.chance(250) ? random.between(1, 4) : 65_536,
     maxPendingReads: random.chance(200) ? random.between(1, 3) : 65_536,
   };
+}
+
+/** In some runs, the nodes purge so often that faults strike every step of a purge. */
+function drawPurges(random: SeededRandom): Pick<PlannedOptions, "purgePeriodMs"> {
+  return random.chance(200) ? { purgePeriodMs: random.between(1000, 8000) } : {};
 }
 
 function drawWeather(random: SeededRandom, electionMicros: Micros): NetworkWeather {

@@ -146,6 +146,8 @@ export interface PlannedOptions {
   /** Absent in plans from earlier versions, which send a snapshot as a single chunk. */
   readonly snapshotChunkBytes?: number;
   readonly snapshotBytesPerSecond?: number;
+  /** Absent in most plans, which end before a purge is due. */
+  readonly purgePeriodMs?: number;
   /** Never drawn. Lower it to make a versioned machine log a small state in several parts. */
   readonly maxEntryBytes?: number;
   readonly leases: boolean;

@@ -92,6 +92,7 @@ export class RandomHosts {
         balanceLeaders: seed % 2 === 0,
         // The default log budget is never reached, but a few commands exceed this one.
         ...(seed % 3 === 0 && { snapshotLogBytes: 4096, maxTrailingBytes: 1024 }),
+        ...(seed % 5 === 1 && { purgePeriodMs: 4000 }),
       },
       sent: (from, payload) => {
         if (payload.ok && payload.kind === "message") this.#checkNotGone(from.charAt(0), payload.group, "sends a message");

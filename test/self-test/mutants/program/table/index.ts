@@ -38,6 +38,7 @@ import { NODE } from "./raft-node.js";
 import { OFFLINE } from "./raft-offline.js";
 import { OUTCOMES } from "./raft-outcomes.js";
 import { PLACEMENT } from "./raft-placement.js";
+import { PURGE } from "./raft-purge.js";
 import { READS } from "./raft-reads.js";
 import { RECOVERY } from "./raft-recovery.js";
 import { REPAIR } from "./raft-repair.js";
@@ -96,6 +97,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...OFFLINE,
   ...OUTCOMES,
   ...PLACEMENT,
+  ...PURGE,
   ...READS,
   ...RECOVERY,
   ...REPAIR,

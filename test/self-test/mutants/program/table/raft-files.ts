@@ -27,8 +27,8 @@ export const FILES: readonly Mutant[] = [
     {
       id: "FI07",
       title: "only the newest snapshot is kept",
-      find: "this.#stored.slice(0, -2)",
-      replace: "this.#stored.slice(0, -1)",
+      find: "at < this.#stored.length - 2",
+      replace: "at < this.#stored.length - 1",
       caughtBy: { file: "runtime/node" },
     },
     {

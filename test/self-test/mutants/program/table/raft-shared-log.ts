@@ -80,8 +80,8 @@ export const SHARED_LOG: readonly Mutant[] = [
     {
       id: "WB19",
       title: "only the oldest segment is read back",
-      find: "this.#full.all.filter(",
-      replace: "this.#full.all.slice(0, 1).filter(",
+      find: "(needing) => this.#full.all.filter(",
+      replace: "(needing) => this.#full.all.slice(0, 1).filter(",
       caughtBy: { file: "runtime/host/healing", test: "a failed group no longer leads, does not keep the log from" },
     },
     {

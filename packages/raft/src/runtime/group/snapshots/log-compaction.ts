@@ -5,16 +5,19 @@
  */
 import { InvariantViolation, invariant } from "../../../core/invariants.js";
 import type { Index, LogPosition, Micros } from "../../../core/types.js";
-import type { Throttle } from "../../throttle.js";
+import { Throttle } from "../../throttle.js";
 import { compactionPointForFollowers, logFootprint } from "./follower-retention.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
+import { PAUSE_FACTOR } from "./snapshot-policy.js";
 
 type Parts = Pick<SnapshotParts, "driver" | "files" | "group" | "log" | "raft" | "runner">;
-type Work = Pick<Snapshotter, "isStopped" | "isWriting" | "observe" | "orFail" | "take">;
+type Work = Pick<Snapshotter, "isStopped" | "isWriting" | "observe" | "orFail" | "sync" | "take">;
 
 /** A follower that has been silent for this many election timeouts must restart its transfer when it returns. */
 const MAX_AWAY_TIMEOUTS = 10;
+/** A purge copies a smaller snapshot without pauses, because a host may have thousands of them. */
+const THROTTLED_BYTES = 1024 * 1024;
 
 export class LogCompaction {
   readonly #parts: Parts;
@@ -116,6 +119,49 @@ export class LogCompaction {
     return true;
   }
 
+  /** Whether a snapshot file, or the log in memory, can hold data that was superseded by the time `index` was applied. */
+  keepsDataBefore(index: Index): boolean {
+    const { raft, files } = this.#parts;
+    return raft.logStart.index < index || files.positions.some((position) => position.index < index);
+  }
+
+  /**
+   * Takes the next step toward keeping no data before `position`, which must be applied. The trailing entries go too, because they
+   * would reach a follower's disk, or this one's when the log is rewritten. `done` is not called if the group stops.
+   */
+  purge(position: LogPosition, done: (outcome: "advanced" | "blocked" | "failed") => void): void {
+    const work = this.#work;
+    const { group, raft, runner, files } = this.#parts;
+    const { isMigrating, isSyncing, isSending } = work.observe();
+    const drop = (synced: Index): void => this.#dropThrough(position, synced, done);
+    // A repair may still need the entries that this member has.
+    if (raft.recovering !== null) return done("blocked");
+    if (runner.durable !== null) {
+      if (isSyncing || isSending || work.isWriting() || runner.isBusy || runner.isRestoring) return done("blocked");
+      return work.sync(() => drop(position.index)) ? undefined : done("failed");
+    }
+    const older = files.positions.at(-2)?.index ?? 0;
+    if (Math.min(older, raft.snapshot.lastIncludedIndex) >= position.index) return drop(0);
+    const throttle = new Throttle(
+      group.clock,
+      PAUSE_FACTOR,
+      () => work.isStopped || work.observe().snapshotBytes < THROTTLED_BYTES,
+    );
+    if (isMigrating || !this.trim((hasFailed) => done(hasFailed ? "failed" : "advanced"), throttle)) done("blocked");
+  }
+
+  #dropThrough(position: LogPosition, synced: Index, done: (outcome: "advanced" | "blocked") => void): void {
+    const { raft, driver } = this.#parts;
+    this.#prune(() => {
+      // Beyond the durable index, the disk may still hold entries that a queued write is about to replace.
+      if (raft.durableIndex >= position.index) {
+        driver.feed((_core, now) => this.forget(now, position.index));
+        this.release(position);
+      }
+      done(this.keepsDataBefore(position.index) ? "blocked" : "advanced");
+    }, synced);
+  }
+
   /** The size of the entries that have left memory, but that a restart would load again. */
   get unreleasedBytes(): number {
     return this.#unreleased.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -153,17 +199,21 @@ export class LogCompaction {
    * Removes old snapshots, except for those being sent and the current one, which new transfers use. The current one may not be the
    * newest, because a received snapshot can be overtaken by the log before it is installed.
    */
-  #prune(done: (oldestKept: LogPosition | null) => void): void {
+  #prune(done: (oldestKept: LogPosition | null) => void, synced = 0): void {
     const { group, raft, files } = this.#parts;
     const activeSince = group.clock.now() - MAX_AWAY_TIMEOUTS * group.options.electionTimeoutMs * 1000;
     const alive = [...raft.progress.values()].filter(({ lastContact }) => lastContact >= activeSince);
     const needed = [raft.snapshot, ...alive.flatMap(({ snapshot }) => snapshot ?? [])].map(positionOf);
-    files.prune((error, oldestKept) => {
-      if (this.#work.isStopped) return;
-      if (error instanceof InvariantViolation) return group.fail(error.message, error);
-      if (error !== null) group.warning(`old snapshots could not be removed: ${error.message}`);
-      done(oldestKept);
-    }, needed);
+    files.prune(
+      (error, oldestKept) => {
+        if (this.#work.isStopped) return;
+        if (error instanceof InvariantViolation) return group.fail(error.message, error);
+        if (error !== null) group.warning(`old snapshots could not be removed: ${error.message}`);
+        done(oldestKept);
+      },
+      needed,
+      synced,
+    );
   }
 
   /** Reports the last index of the older file, or null after a failure. */

@@ -468,18 +468,24 @@ export class SnapshotStore {
 
   /**
    * Removes all snapshots except the two newest and any still in use. Reports the position of the older of the two, if there is
-   * one.
+   * one. An on-disk state machine that is durable up to `synced` needs no file before that index, not even the two newest.
    */
-  prune(done: (error: Error | null, oldestKept: LogPosition | null) => void, needed: readonly LogPosition[] = []): void {
+  prune(
+    done: (error: Error | null, oldestKept: LogPosition | null) => void,
+    needed: readonly LogPosition[] = [],
+    synced = 0,
+  ): void {
     const pathsNeeded = new Set(needed.flatMap((position) => [this.#pathOf(position), this.#copyPathOf(position)]));
     // Skip files in use, which may become the current snapshot before they would be removed. A local and a received snapshot can
     // have the same name.
-    const surplus = this.#stored.slice(0, -2).filter(({ path }) => !this.#inUse.has(path) && !pathsNeeded.has(path));
+    const surplus = this.#stored
+      .filter(({ position }, at) => at < this.#stored.length - 2 || position.index < synced)
+      .filter(({ path }) => !this.#inUse.has(path) && !pathsNeeded.has(path));
     const kept = this.#stored.at(-2)?.position ?? null;
     const work = {};
     this.#inProgress.add(work);
     runTask(
-      () => this.#removeAll(surplus),
+      () => this.#removeAll(surplus, synced),
       (error) => {
         done(error, kept);
         this.#ended(work);
@@ -488,15 +494,16 @@ export class SnapshotStore {
   }
 
   /** A file that cannot be removed is retried on the next prune. */
-  *#removeAll(surplus: readonly Stored[]): Task<void> {
+  *#removeAll(surplus: readonly Stored[], synced: Index): Task<void> {
     for (const stored of surplus) {
       // A new snapshot with this name may have been started in the meantime.
       if (this.#inUse.has(stored.path)) continue;
-      invariant(!this.#stored.slice(-2).includes(stored), "the two newest snapshots are kept", stored.path);
+      const isNeeded = stored.position.index >= synced && this.#stored.slice(-2).includes(stored);
+      invariant(!isNeeded, "the two newest snapshots are kept", stored.path);
       yield* remove(this.#disk, stored.path);
       this.#stored = this.#stored.filter((each) => each !== stored);
     }
-    if (surplus.length > 0) yield* perform((synced) => this.#disk.syncDirectory(this.#folder, synced));
+    if (surplus.length > 0) yield* perform((done) => this.#disk.syncDirectory(this.#folder, done));
   }
 }
 

@@ -73,6 +73,17 @@ export class GroupRemover {
     for (const { node } of this.#pending.values()) if (node?.name === name) node.close(() => undefined);
   }
 
+  /** The removed groups whose files may still exist. */
+  get undeleted(): readonly number[] {
+    return [...this.#pending.keys(), ...this.#sweeper.unswept];
+  }
+
+  /** It runs between two batches, which rename the marker. */
+  *eraseNames(): Task<void> {
+    if (this.#parts.isStopped()) throw new Error("the host is closing");
+    yield* perform((done) => this.#batches.run(() => this.#parts.markers.empty(), done));
+  }
+
   /** Calls back once nothing uses the disk any more. */
   close(done: () => void): void {
     this.#timers.stop();

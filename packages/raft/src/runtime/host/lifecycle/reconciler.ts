@@ -13,6 +13,7 @@ import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
 import type { Ports } from "../../ports.js";
 import type { ClosedGroups, Directory, FindGroup } from "../../process/data-directory.js";
+import type { IdleData } from "../../process/many-groups.js";
 import type { Task } from "../../task.js";
 import type { Summoner } from "../../wire/messages.js";
 import type { GroupCensus } from "../health/group-census.js";
@@ -26,6 +27,7 @@ import { ABSENT, type GroupPhases, hasNode, isClosed, isStarting, OPEN, onDiskIn
 import { GroupRemover } from "./group-remover.js";
 import { GroupStarter } from "./group-starter.js";
 import { type DurableStops, GroupStopper, isAboutToLoad, stopReportOf } from "./group-stopper.js";
+import { findIdleData } from "./idle-data.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import { type LocalView, type Step, stepFor } from "./reconcile-rules.js";
 import type { RemovalMarkers } from "./removal-markers.js";
@@ -250,6 +252,18 @@ export class Reconciler<Machine extends StateMachine> {
   /** Replaces a group's node by a new one, after a restore has filled its storage. */
   reloadRestored(hosted: HostedGroup<Machine>): Task<void> {
     return this.#starter.reloadRestored(hosted);
+  }
+
+  /** See `HostPurge`. */
+  idleData(): readonly IdleData[] {
+    if (this.#parts.local.isClosed) throw new Error("the host is closing");
+    // A read of the list can complete before the review that follows its turn.
+    this.review();
+    return findIdleData(this.#parts, this.#remover.undeleted);
+  }
+
+  eraseNames(): Task<void> {
+    return this.#remover.eraseNames();
   }
 
   /** Calls back once all pending writes have finished. */

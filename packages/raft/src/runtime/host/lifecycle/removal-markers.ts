@@ -7,11 +7,11 @@
  * matters, so all files of a batch, and the previous marker, are renamed to the same name.
  */
 import type { Index } from "../../../core/types.js";
-import { ifThere, withFile } from "../../log/read.js";
+import { ifThere, sizeOf, withFile } from "../../log/read.js";
 import { writeSynced } from "../../log/replace-file.js";
-import type { Disk } from "../../ports.js";
+import type { Disk, DiskFile } from "../../ports.js";
 import { GROUPS_FOLDER } from "../../process/group-folders.js";
-import { asError, perform, type Task, together } from "../../task.js";
+import { asError, call, perform, type Task, together } from "../../task.js";
 import { groupFileOf, markerFileOf } from "./group-files.js";
 
 /** Renames in one folder wait for each other anyway. More of them would only occupy the threads that other groups need. */
@@ -63,6 +63,23 @@ export class RemovalMarkers {
     this.#existing = [marker];
     this.#durable = marker;
     return failures;
+  }
+
+  /** A marker still has the content of a group's file, including the name. No call of `record` may be in progress. */
+  *empty(): Task<void> {
+    const disk = this.#disk;
+    for (const path of this.#existing.map(markerFileOf)) {
+      if (((yield* ifThere(withFile(disk, path, sizeOf))) ?? 0) === 0) continue;
+      // If a crash could still undo the rename, the group's file would come back empty, and the host would refuse to start.
+      yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
+      const file = yield* call<DiskFile>((done) => disk.open(path, "write", done));
+      try {
+        yield* perform((done) => file.truncate(0, done));
+        yield* perform((done) => file.sync(done));
+      } finally {
+        yield* perform((done) => file.close(done));
+      }
+    }
   }
 }
 

@@ -16,6 +16,7 @@ export class Sweeper {
   readonly #isStopped: () => boolean;
   readonly #warn: (message: string) => void;
   readonly #groups = new Set<number>();
+  readonly #failed = new Set<number>();
   readonly #runs = new OneByOne();
 
   constructor(disk: Disk, isStopped: () => boolean, warn: (message: string) => void) {
@@ -36,6 +37,10 @@ export class Sweeper {
       );
   }
 
+  get unswept(): readonly number[] {
+    return [...this.#groups, ...this.#failed];
+  }
+
   whenIdle(done: () => void): void {
     this.#runs.whenIdle(done);
   }
@@ -46,6 +51,7 @@ export class Sweeper {
       try {
         yield* this.#delete(group);
       } catch (error) {
+        this.#failed.add(group);
         failures.push(`${folderOf(group)} (${asError(error).message})`);
       }
       this.#groups.delete(group);

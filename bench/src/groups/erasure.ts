@@ -1,0 +1,56 @@
+/** Six hosts with many small groups and a large one purge their disks under load, and then stay idle for several periods. */
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { count } from "../markdown.js";
+import { withCluster } from "./hosts.js";
+import { ALL, BASELINE_MS, calm, settled, underLoad } from "./placement.js";
+
+const MIN_PERIOD_MS = 8000;
+const IDLE_PERIODS = 2;
+
+/** The size of the files that were modified since this time. */
+function bytesChanged(directory: string, since: number): number {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .flatMap((path) => statSync(join(directory, path), { throwIfNoEntry: false }) ?? [])
+    .reduce((sum, stats) => sum + (stats.isFile() && stats.mtimeMs >= since ? stats.size : 0), 0);
+}
+
+export function erasureTables(directory: string, groups: number, largeMiB: number, perSecond: number): Promise<string[]> {
+  return withCluster(directory, ALL, { machine: "versioned", placement: { replicas: 3 } }, async (members, start) => {
+    await settled(members, ALL.length);
+    await members.a.call("create", groups);
+    await members.a.call("fill", "large", largeMiB);
+    await settled(members, ALL.length);
+    await calm(members);
+    let slowestMs = 0;
+    const purge = async (): Promise<void> => {
+      const began = performance.now();
+      const { outOfReach } = await members.a.call("purge");
+      slowestMs = Math.max(slowestMs, performance.now() - began);
+      if (outOfReach.length > 0) throw new Error(`the purge was incomplete: ${JSON.stringify(outOfReach)}`);
+    };
+    const phases = [
+      await underLoad(members, perSecond, "Without a purge", () => pause(BASELINE_MS)),
+      await underLoad(members, perSecond, "A purge after every group was written", purge),
+      await underLoad(members, perSecond, "A second purge, at once", purge),
+    ];
+
+    // A day takes too long, so the hosts get a short period. Its first passes remove the entries of the restarts.
+    const purgePeriodMs = Math.ceil(Math.max(MIN_PERIOD_MS, 3 * slowestMs));
+    await Promise.all(ALL.map((name) => members[name].call("close").then(() => members[name].kill())));
+    await Promise.all(ALL.map((name) => start(name, { purgePeriodMs })));
+    await settled(members, ALL.length);
+    await calm(members);
+    await pause(purgePeriodMs);
+    const idleSince = Date.now();
+    await pause(IDLE_PERIODS * purgePeriodMs);
+    return [
+      `| ${count(groups)} small groups and one of ${count(largeMiB)} MiB on six hosts, ${count(perSecond)} routed writes per second | Time | Failed calls | Median / p99 |`,
+      "|---|---|---|---|",
+      ...phases,
+      "",
+      `While idle for ${IDLE_PERIODS} periods of ${count(purgePeriodMs / 1000)} s, the hosts wrote ${count(bytesChanged(directory, idleSince))} bytes.`,
+    ];
+  });
+}

@@ -1,0 +1,96 @@
+/**
+ * One *pass* removes from a member's directory everything that was superseded before the pass began:
+ *
+ * 1. If `purge` has asked for it, every replica catches up with its leader. A scheduled pass leaves late commands to the next one.
+ * 2. Sessions whose time is up expire, with their results.
+ * 3. A host waits briefly for the groups that are starting, or whose data is about to be deleted.
+ * 4. The log seals its segment.
+ * 5. A few replicas at a time store their state twice, so that repair still has two snapshots. They then delete their older snapshots,
+ *    and drop the entries before the new ones, even those that a lagging follower needs.
+ * 6. The log moves what is left in the sealed segments to its end, and deletes them, including one that it has kept for recycling.
+ * 7. A host empties its removal marker, which has the name of a removed group.
+ *
+ * Each step is one that a member also takes for other reasons, so a crash needs no recovery of its own, and no format is new.
+ */
+import type { Group } from "../../group/group.js";
+import type { LogPurge } from "../../log/log-purge.js";
+import { type Task, together } from "../../task.js";
+import type { HostPurge, IdleData } from "../many-groups.js";
+import type { RunningGroups } from "../running-groups.js";
+import { type Findings, subjectOf } from "./findings.js";
+import { catchUp, dropSuperseded, expireSessions, keepsResults, pause } from "./replica.js";
+
+/** Each of these may wake an idle group, or wait for a leader. */
+const MAX_CATCHING_UP = 128;
+/** Snapshots compete with the log for the disk. */
+const MAX_WRITING = 4;
+/** In election timeouts. A former member closes its replica after at most ten, and then asks whether it may delete the data. */
+const SETTLE_TIMEOUTS = 20;
+
+export interface PassParts {
+  readonly root: Group;
+  readonly groups: RunningGroups;
+  readonly log: LogPurge;
+  /** Null for a process with a single group. */
+  readonly host: HostPurge | null;
+}
+
+/** Returns the log's `changes` that the pass has covered. Throws if it has to give up. */
+export function* runPass(parts: PassParts, isRequested: boolean, findings: Findings): Task<number> {
+  const { root, groups, log, host } = parts;
+  const behind = new Set<Group>();
+  const prepare = function* (node: Group): Task<void> {
+    if (node.running === null || node.isNonMember) return;
+    if (isRequested && !(yield* catchUp(node))) behind.add(node);
+    else yield* expireSessions(node);
+  };
+  // The list comes first, because it says which of the other groups were removed.
+  yield* prepare(root);
+  const others = (): readonly Group[] => groups.all.filter((node) => node !== root);
+  const prepared = new Set(others());
+  yield* forEach([...prepared], prepare, MAX_CATCHING_UP);
+  if (host !== null) yield* settle(root, host);
+  const started = others().filter((node) => !prepared.has(node));
+  yield* forEach(started, prepare, MAX_CATCHING_UP);
+
+  const { changes } = log;
+  const nodes = groups.all;
+  for (const { subject, text, change } of host?.idleData() ?? []) {
+    findings.add("replica", subject, text);
+    findings.isIncomplete ||= change === "starts";
+  }
+  const sealed = yield* log.seal();
+  const purge = function* (node: Group): Task<void> {
+    if (node.running === null || node.removal !== null) return;
+    const subject = subjectOf(node);
+    if (behind.has(node))
+      findings.add("replica", subject, "no leader has confirmed that the replica is up to date. Purge again once there is one");
+    if (node.running.runner.durable !== null)
+      findings.add("database", subject, "the state machine has its own storage, which it must erase itself");
+    if (keepsResults(node))
+      findings.add("session", subject, "an open session keeps its latest results until its next command, or until it ends");
+    const failure = yield* dropSuperseded(root, node);
+    if (failure === null || node.removal !== null) return;
+    findings.add("replica", subject, failure);
+    findings.isIncomplete = true;
+  };
+  yield* forEach(nodes, purge, MAX_WRITING);
+  yield* log.removeThrough(sealed);
+  yield* host?.eraseNames() ?? [];
+  return changes;
+}
+
+function* forEach(nodes: readonly Group[], body: (node: Group) => Task<void>, max: number): Task<void> {
+  yield* together(
+    nodes.map((node) => () => body(node)),
+    max,
+  );
+}
+
+/** Groups that begin to change later do not prolong the wait. */
+function* settle(root: Group, host: HostPurge): Task<void> {
+  const changing = (): readonly IdleData[] => host.idleData().filter(({ change }) => change !== "none");
+  const awaited = new Set(changing().map(({ group }) => group));
+  const deadline = root.clock.now() + SETTLE_TIMEOUTS * root.options.electionTimeoutMs * 1000;
+  while (root.clock.now() < deadline && changing().some(({ group }) => awaited.has(group))) yield* pause(root);
+}

@@ -1,0 +1,105 @@
+/** The steps of a pass (pass.ts) for one running replica. */
+import type { Micros } from "../../../core/types.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import type { Group } from "../../group/group.js";
+import { submitRead } from "../../group/requests.js";
+import { retryUntilKnown } from "../../group/sessions/retry-until-known.js";
+import type { StartedGroup } from "../../group/start-group.js";
+import { call, perform, type Task } from "../../task.js";
+
+/** In election timeouts. */
+const LEADER_TIMEOUTS = 5;
+const BUSY_TIMEOUTS = 10;
+/** The first failure can be a clash with other work on the snapshots. */
+const MAX_FAILURES = 2;
+/** No session has this ID. */
+const NO_SESSION = 0;
+
+const STOPPED = "the replica stopped during the purge. Purge again";
+
+export function keepsResults({ running }: Group): boolean {
+  for (const { keptBytes } of running?.runner.sessions.sessions.values() ?? []) if (keptBytes > 0) return true;
+  return false;
+}
+
+export function mayHaveSuperseded(node: Group): boolean {
+  const { running } = node;
+  if (running === null) return false;
+  return running.snapshots.compaction.keepsDataBefore(running.raft.lastApplied) || (keepsResults(node) && !node.isNonMember);
+}
+
+/** Returns whether the replica has applied every command that was acknowledged before the call. */
+export function catchUp(node: Group): Task<boolean> {
+  const timeoutMs = LEADER_TIMEOUTS * node.options.electionTimeoutMs;
+  return call((done) => submitRead(node, "linearizable", timeoutMs, (error) => done(null, error === null)));
+}
+
+/** Only a session entry advances the sessions' clock, so an idle group would keep the results of an abandoned session forever. */
+export function* expireSessions(node: Group): Task<void> {
+  if (!keepsResults(node)) return;
+  const timeoutMs = LEADER_TIMEOUTS * node.options.electionTimeoutMs;
+  yield* perform((done) => retryUntilKnown(node, { kind: "keepAlive", session: NO_SESSION }, timeoutMs, () => done(null)));
+}
+
+/**
+ * Replaces the replica's snapshots and applied entries by its current state. Returns null, or why it could not. `root` has the timers,
+ * because those of `node` end when it stops.
+ */
+export function* dropSuperseded(root: Group, node: Group): Task<string | null> {
+  const { running, clock, options } = node;
+  if (running === null) return STOPPED;
+  const { raft, snapshots } = running;
+  const position = { index: raft.lastApplied, term: raft.termAt(raft.lastApplied) ?? 0 };
+  const patience: Micros = BUSY_TIMEOUTS * options.electionTimeoutMs * 1000;
+  let deadline = clock.now() + patience;
+  let failures = 0;
+  if (snapshots.compaction.keepsDataBefore(position.index) && !(yield* hasSpace(running)))
+    return "the volume has no space for a new snapshot. Free some space, and purge again";
+  while (snapshots.compaction.keepsDataBefore(position.index)) {
+    if (snapshots.isStopped) return STOPPED;
+    if (clock.now() > deadline)
+      return "the replica is being repaired, migrated, backed up or copied to another member. Purge again when that has finished";
+    const outcome = yield* step(root, running, (done) => snapshots.compaction.purge(position, done));
+    if (outcome === "failed") failures += 1;
+    if (failures === MAX_FAILURES) return "a new snapshot could not be written. See the member's warnings, and purge again";
+    if (outcome === "advanced" || snapshots.isWriting()) deadline = clock.now() + patience;
+    if (outcome !== "advanced") yield* pause(root);
+  }
+  return null;
+}
+
+function* hasSpace({ runner, snapshots }: StartedGroup<StateMachine>): Task<boolean> {
+  if (runner.durable !== null) return true;
+  return yield* call((done) =>
+    snapshots.parts.files.freeBytes((free) => done(null, free === null || free >= snapshots.neededBytes)),
+  );
+}
+
+type Outcome = "advanced" | "blocked" | "failed";
+
+/** The work of a replica that stops never calls back. */
+function step(
+  root: Group,
+  { snapshots }: StartedGroup<StateMachine>,
+  start: (done: (outcome: Outcome) => void) => void,
+): Task<Outcome> {
+  return call((resume) => {
+    const timer = root.timers.create();
+    let isOver = false;
+    const end = (outcome: Outcome): void => {
+      if (isOver) return;
+      isOver = true;
+      // The replica's own callbacks must finish before it gets more work.
+      timer.start(0, () => resume(null, outcome));
+    };
+    const watch = (): void =>
+      snapshots.isStopped ? end("blocked") : timer.start(root.options.heartbeatIntervalMs * 1000, watch);
+    watch();
+    start(end);
+  });
+}
+
+/** Never returns once `root` has stopped. */
+export function pause({ timers, options }: Group): Task<void> {
+  return perform((done) => timers.after(options.heartbeatIntervalMs * 1000, () => done(null)));
+}
