@@ -135,9 +135,11 @@ class ObjectHandler extends Handler {
   get(base: object, key: PropertyKey): unknown {
     const { subject, scope } = this;
     if (key !== DRAFT && !(subject instanceof Draft) && this.pending?.isEdited !== true) {
-      scope.count(this);
       const value = (subject as Record<PropertyKey, unknown>)[key];
-      if (typeof value === "string" || typeof value === "number" || typeof value === "boolean") return value;
+      if (typeof value === "string" || typeof value === "number" || typeof value === "boolean") {
+        scope.count(this);
+        return value;
+      }
     }
     const { draft } = this;
     if (key === DRAFT) return draft;

@@ -250,7 +250,8 @@ export class BinaryReader {
     if (tag === UINT) return this.uint();
     if (tag === FLOAT) return this.#float();
     if (tag <= TRUE) return tag >= FALSE ? tag === TRUE : tag === NULL ? null : undefined;
-    if (depth > MAX_DEPTH) throw new DecodeError(`has a value that is nested more than ${MAX_DEPTH} levels deep`);
+    if (depth >= MAX_DEPTH && tag >= OBJECT && tag <= SET)
+      throw new DecodeError(`has a value that is nested more than ${MAX_DEPTH} levels deep`);
     if (tag !== OBJECT && tag !== DICTIONARY) return this.#other(tag, depth + 1);
     const object = tag === OBJECT ? {} : (Object.create(null) as object);
     for (let id = this.uint(); id !== 0; id = this.uint()) setOwn(object, this.#stringAt(id - 1), this.value(depth + 1));

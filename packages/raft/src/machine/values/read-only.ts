@@ -2,7 +2,7 @@
  * Makes a versioned machine's state read-only. A long query can then scan frozen records directly, and a stray `sort()` on
  * `machine.state` throws. Maps, sets, dates and bytes cannot be frozen, so queries never get those of the state itself.
  */
-import { isObject, kindOf } from "./values.js";
+import { isObject, isOwnInLoop, kindOf } from "./values.js";
 
 /**
  * An object with more keys is guarded by a proxy instead of being frozen, because changing a frozen object means copying it. V8
@@ -66,9 +66,11 @@ export function makeReadOnly(value: unknown): boolean {
   let hasImmutables = true;
   if (kind === "map") Object.defineProperties(value, MAP_WRITES);
   if (kind === "set") Object.defineProperties(value, SET_WRITES);
-  else
-    for (const member of value instanceof Map ? value.values() : Object.values(value))
-      if (!makeReadOnly(member)) hasImmutables = false;
+  else if (kind === "object") {
+    // This loop is several times faster than one over `Object.values`.
+    for (const key in value) if (isOwnInLoop(value, key) && !makeReadOnly(value[key as keyof object])) hasImmutables = false;
+  } else
+    for (const member of (value as unknown[] | Map<unknown, unknown>).values()) if (!makeReadOnly(member)) hasImmutables = false;
   if (kind === "map" && hasImmutables) mapsOfImmutables.add(value);
   Object.freeze(value);
   return hasImmutables && kind !== "map" && kind !== "set";

@@ -1,11 +1,12 @@
 /** The committed state of a defined machine. It changes only by `apply`, which keeps snapshots in progress consistent. */
 
+import { DecodeError } from "../../core/bytes.js";
 import { headOf, LONG_ARRAY, rearrange, removeHead } from "./arrays.js";
 import { Capture, type SliceListener } from "./capture.js";
 import type { Change } from "./change.js";
 import { guarded, MAX_FROZEN_KEYS, makeReadOnly, mapsOfImmutables, unguarded, writableLeaf } from "./read-only.js";
 import type { Member } from "./round-trip.js";
-import { memberOf, setOwn, shallowCopy, withLength } from "./values.js";
+import { type Kind, kindOfCopy, lookUp, setOwn, shallowCopy, withLength } from "./values.js";
 
 /** A member that serves no reads would otherwise freeze everything that has changed since its last snapshot in one step. */
 const MAX_THAWED = 16_384;
@@ -71,26 +72,43 @@ export class StateTree {
     return this.#top.root;
   }
 
-  /** Takes ownership of the change's values. `isLarge` announces that many more changes will add to the container. */
-  apply(change: Change, isLarge = false): void {
+  /**
+   * Takes ownership of the change's values. `isLarge` announces that many more changes will add to the container. `check` can throw to
+   * refuse the change.
+   */
+  apply(change: Change, isLarge = false, check?: (kind: Kind, container: object, change: Change) => void): void {
     const { path, deleted, members } = change;
     this.revision += 1;
     if (this.#mustKeepArrays) this.#freezeAll();
     if (this.#thawed.size >= MAX_THAWED) this.#freezeShort();
     const containers = withLength<object>(path.length + 1);
-    let parent: object = this.#top;
-    let key: unknown = "root";
-    for (let depth = 0; depth < path.length; depth += 1) {
-      parent = this.#writable(parent, key, 0);
-      containers[depth] = parent;
-      key = storedKey(parent, path[depth]);
+    let container: object = this.#top;
+    let kind: Kind = "object";
+    for (let depth = 0; depth <= path.length; depth += 1) {
+      const given = depth === 0 ? "root" : path[depth - 1];
+      const key = kind === "array" ? storedIndex(container, given) : given;
+      const member = kind === "array" ? (container as unknown[])[key as number] : lookUp(kind, container, key);
+      const memberKind = kindOfCopy(member);
+      if (memberKind === null) throw new DecodeError("has a change whose path leads to no container");
+      kind = memberKind;
+      if (kind === "map" || kind === "set" || Object.isExtensible(member)) container = member as object;
+      else {
+        const newKeys = depth < path.length ? 0 : isLarge ? Number.POSITIVE_INFINITY : members.length;
+        container = this.#thaw(container, key, member as object, newKeys);
+      }
+      containers[depth] = container;
     }
-    const container = this.#writable(parent, key, isLarge ? Number.POSITIVE_INFINITY : members.length);
+    check?.(kind, container, change);
     const target = this.#open(container);
-    if (Array.isArray(target)) rearrange(target, change, this.isReadOnly);
-    else for (const each of deleted) remove(target, each);
-    for (const member of members) put(target, storedKey(target, member[0]), member[1]);
-    containers[path.length] = container;
+    if (kind === "array") {
+      rearrange(target as unknown[], change, this.isReadOnly);
+      const head = headOf(target);
+      for (const member of members) (target as unknown[])[Number(member[0]) + head] = member[1];
+    } else {
+      for (let index = 0; index < deleted.length; index += 1) remove(target, deleted[index]);
+      if (kind === "object") for (const member of members) setOwn(target, member[0] as string, member[1]);
+      else for (const member of members) put(target, member[0], member[1]);
+    }
     if (this.isReadOnly) protect(containers, members);
   }
 
@@ -102,10 +120,8 @@ export class StateTree {
     return capture;
   }
 
-  /** Returns a member of a writable container, after replacing it with a copy if it is frozen. */
-  #writable(parent: object, key: unknown, newKeys: number): object {
-    const container = memberOf(parent, key) as object;
-    if (Object.isExtensible(container) || container instanceof Map || container instanceof Set) return container;
+  /** Replaces a frozen member of a writable container with a copy. */
+  #thaw(parent: object, key: unknown, container: object, newKeys: number): object {
     let copy: object = Array.isArray(container) ? Array.from(container) : shallowCopy(container);
     if (!Array.isArray(copy) && Object.keys(copy).length + newKeys > MAX_FROZEN_KEYS) copy = guarded(copy);
     else this.#thawed.add(copy);
@@ -140,8 +156,10 @@ function protect(containers: readonly object[], members: readonly Member[]): voi
   }
 }
 
-function storedKey(container: object, key: unknown): unknown {
-  return Array.isArray(container) ? Number(key) + headOf(container) : key;
+/** A key that is not an index finds nothing, not even a slot of the head. */
+function storedIndex(array: object, key: unknown): number {
+  const index = Number(key);
+  return index >= 0 ? index + headOf(array) : -1;
 }
 
 // A read-only map or set hides the methods of its prototype, so these functions call them directly.
