@@ -6,7 +6,7 @@ import { inspect } from "node:util";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { defaultCodec, type MachineCodec } from "../../src/machine/values/codec.js";
-import { encodeCommand, encodeResult } from "../../src/machine/values/messages.js";
+import { encodeCommand, encodeResult, encodeResultInPlace } from "../../src/machine/values/messages.js";
 import { refusingForeignData } from "../../src/machine/values/realms.js";
 import { checkedMembers, checkSlice, type Member } from "../../src/machine/values/round-trip.js";
 import { StateTree } from "../../src/machine/values/state-tree.js";
@@ -68,6 +68,10 @@ class Values {
 
   pick<Item>(items: readonly Item[]): Item {
     return items[this.#random.below(items.length)] as Item;
+  }
+
+  seed(): number {
+    return this.#random.below(2 ** 31);
   }
 
   list<Item>(item: () => Item): Item[] {
@@ -135,11 +139,19 @@ function storeSlice(codec: MachineCodec, values: Values): string {
   return textOf(encodeChanges(codec, [{ path: ["x"], deleted: [], members, length: 0 }], false));
 }
 
+function encodeInPlace(codec: MachineCodec, values: Values): string {
+  // The round trip after a failed attempt would read each getter a second time, so it gets a value of its own.
+  const seed = values.seed();
+  const bytes = codec === defaultCodec ? encodeResultInPlace(new Values(seed).value(), 2 ** 20, () => undefined) : null;
+  return textOf(bytes ?? encodeResult(codec, new Values(seed).value()));
+}
+
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 
 test.each<[string, typeof storeMembers]>([
   ["arguments", (codec, values) => textOf(encodeCommand(codec, "é", [values.value(), values.value(2)]))],
   ["results", (codec, values) => textOf(encodeResult(codec, values.value()))],
+  ["results of named queries", encodeInPlace],
   ["members", storeMembers],
   ["slices", storeSlice],
 ])("generated %s have the same outcome", { timeout: 600_000 }, (_, use) => {
@@ -167,6 +179,25 @@ test.each<{ prototype: object }>([Buffer, Uint8Array])(
     expect(actual).toBe(expected);
   },
 );
+
+test.each<[string, (array: unknown[]) => unknown, string]>([
+  ["a hole", (array) => Reflect.deleteProperty(array, 500), "sparse"],
+  ["a property", (array) => Reflect.set(array, "extra", 1), "would drop"],
+  ["a symbol", (array) => Reflect.set(array, Symbol.for("extra"), 1), "would drop"],
+])("a long array with %s is refused", (_, twist, message) => {
+  const array = Array.from({ length: 1000 }, () => undefined);
+  twist(array);
+  expect(encodeResultInPlace(array, 2 ** 20, () => undefined)).toBeNull();
+  expect(() => encodeResult(defaultCodec, array)).toThrow(message);
+});
+
+test("a getter that encodes something does not corrupt the result that is being written", () => {
+  const value = [
+    "first",
+    Object.defineProperty({}, "size", { enumerable: true, get: () => encodeResult(defaultCodec, 1).length }),
+  ];
+  expect(encodeResultInPlace(value, 2 ** 20, () => undefined)).toBeNull();
+});
 
 test("a copy shares nothing with the original", () => {
   const value = { leaves: LEAVES.map((create) => create()), map: new Map([[1, {}]]), set: new Set([1]) };

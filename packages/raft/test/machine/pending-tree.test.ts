@@ -7,9 +7,10 @@ import { plainCopy } from "../../src/index.js";
 import { callWithDrafts } from "../../src/machine/drafts/call.js";
 import { PendingTree } from "../../src/machine/drafts/pending-tree.js";
 import { LONG_ARRAY } from "../../src/machine/values/arrays.js";
+import { BinaryReader, BinaryWriter } from "../../src/machine/values/binary.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
 import { StateTree } from "../../src/machine/values/state-tree.js";
-import { decodeChanges, encodeChanges } from "../../src/machine/versioned/entries.js";
+import { applyBinaryChanges, writeBinaryChanges } from "../../src/machine/versioned/binary-changes.js";
 import { SeededRandom } from "../../src/sim/index.js";
 
 type Container = unknown[] | Map<unknown, unknown> | Set<unknown> | Record<string, unknown>;
@@ -88,7 +89,7 @@ test.each(Array.from({ length: 24 }, (_, seed) => seed))("seed %i", (seed) => {
   /** The encoded changes of each command, by entry. The last entry is open. */
   let entries: Uint8Array[][] = [[]];
   const applyOne = (): void => {
-    for (const bytes of entries.shift() ?? []) for (const change of decodeChanges(defaultCodec, bytes)) tree.apply(change);
+    for (const bytes of entries.shift() ?? []) applyBinaryChanges(new BinaryReader(bytes), tree);
     pending.applied += 1;
   };
   const seal = (): void => {
@@ -101,7 +102,9 @@ test.each(Array.from({ length: 24 }, (_, seed) => seed))("seed %i", (seed) => {
     const outcome = callWithDrafts(pending.rootFor(tree.draftBase), options, (state) => run(state as Container, program));
     expect(outcome.ok ? outcome.result : outcome.error, `step ${step}`).toBe(run(model, program));
     const changes = outcome.drafts.changes();
-    entries.at(-1)?.push(encodeChanges(defaultCodec, changes).slice());
+    const writer = new BinaryWriter();
+    writeBinaryChanges(writer, changes);
+    entries.at(-1)?.push(writer.finish().slice());
     for (const change of changes) pending.stage(tree.draftBase, change);
     if (random.chance(500)) seal();
     while (entries.length > 1 && random.chance(entries.length > 1 + (seed % 8) ? 600 : 100)) applyOne();

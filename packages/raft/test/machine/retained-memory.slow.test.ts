@@ -1,4 +1,4 @@
-/** The state of a machine retains no more than it contains. */
+/** The state of a machine retains no more than it contains, and a result is not copied in order to be encoded. */
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 
@@ -19,4 +19,25 @@ test("a classic machine's record does not keep the argument that its substring c
     encoding: "utf8",
   });
   expect(Number.parseFloat(bytesPerRecord)).toBeLessThan(10_000);
+});
+
+const QUERIES = `
+import { defineMachine } from "@quorate/raft";
+import { testMachine } from "@quorate/raft/testing";
+const queries = {
+  distinct: (state, count) => Array.from({ length: count }, (_, id) => ({ id })),
+  repeated: (state, count) => new Map([["rows", Array.from({ length: count }).fill({})]]),
+  stored: (state, count) => Array.from({ length: count / 1000 }, () => state.rows),
+};
+const tiny = defineMachine({ version: 1, initial: { rows: Array.from({ length: 1000 }, () => ({})) }, commands: {}, queries });
+const calls = tiny.at(testMachine(tiny));
+for (const [name, count] of [["distinct", 2e6], ["repeated", 6e6], ["stored", 6e6]])
+  console.log(await calls[name](count).catch((error) => error.message));
+`;
+
+test("a named query whose result has millions of tiny objects is refused within a heap of 256 MiB", { timeout: 120_000 }, () => {
+  const output = execFileSync(process.execPath, ["--max-old-space-size=256", "--input-type=module", "-e", QUERIES], {
+    encoding: "utf8",
+  });
+  expect(output.match(/\w+(?= is too large)/g)).toEqual(["distinct", "repeated", "stored"]);
 });

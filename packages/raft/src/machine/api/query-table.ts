@@ -3,13 +3,15 @@ import { createHash } from "node:crypto";
 import { shown } from "../../runtime/api/given-options.js";
 import { MAX_QUERY_BYTES, type NamedCalls } from "../../runtime/api/named-calls.js";
 import type { Stopwatch, TimeLimit } from "../../runtime/api/time-limit.js";
-import type { MachineCodec } from "../values/codec.js";
+import { storedBehind } from "../drafts/plain-copy.js";
+import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { describeThrown, Rejection } from "../values/errors.js";
-import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "../values/messages.js";
+import { encodeFailure, encodeRejection, encodeResult, encodeResultInPlace, splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
 import { type Handler, requireName } from "../versioned/definition.js";
 import type { VersionedMachine } from "../versioned/machine.js";
+import type { Finish } from "../versioned/query.js";
 import { barrierOf } from "./watch.js";
 
 export interface Functions {
@@ -63,7 +65,14 @@ export class QueryTable implements NamedCalls {
     const args = decode(this.#codec, encodedArgs) as unknown[];
     // The details of a rejection can be part of the state, and must be copied out of it like a result.
     let isRejected = false;
-    const outcome = machine.read(
+    const encode: Finish<unknown> = (outcome, copy) => {
+      const codec = this.#codec;
+      const copied = (): unknown => copy(new SizeMeter(codec, MAX_QUERY_BYTES));
+      if (isRejected) return encodeRejection(codec, new Rejection(...(copied() as [string, unknown])));
+      const bytes = codec === defaultCodec ? encodeResultInPlace(outcome, MAX_QUERY_BYTES, storedBehind) : null;
+      return bytes ?? encodeResult(codec, copied());
+    };
+    return machine.read(
       (state) => {
         // Only the last call counts.
         isRejected = false;
@@ -77,10 +86,8 @@ export class QueryTable implements NamedCalls {
         }
       },
       stopwatch,
-      new SizeMeter(this.#codec, MAX_QUERY_BYTES),
-    );
-    if (!isRejected) return encodeResult(this.#codec, outcome);
-    return encodeRejection(this.#codec, new Rejection(...(outcome as [string, unknown])));
+      encode,
+    ) as Uint8Array;
   }
 
   /** The hash must resist collisions, or somebody who chooses the data could hide a change from a watch. */

@@ -232,10 +232,15 @@ export class Draft {
     return touch === undefined || touch.kind === READ ? this.original(key) : touch.value;
   }
 
+  get baseIfUnchanged(): object | undefined {
+    if (!this.scope.isAsStored(this)) return undefined;
+    this.scope.count(this);
+    return this.base;
+  }
+
   copyIfUnchanged(meter?: Meter): unknown {
     const { scope } = this;
-    if (!scope.isAsStored(this)) return undefined;
-    scope.count(this);
+    if (this.baseIfUnchanged === undefined) return undefined;
     return copyStored(scope.codec, this.base, (container) => {
       scope.checkScan();
       if (meter !== undefined) addMembers(meter, container);

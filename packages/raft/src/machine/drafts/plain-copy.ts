@@ -8,8 +8,9 @@ import { copyTree, isObject, isOwnInLoop, kindOf, type Meter, shallowCopy } from
 import { draftBehind } from "./targets.js";
 
 interface Copyable {
-  /** Returns undefined if the function could see anything else than the stored container. */
+  /** Both are undefined if the function could see anything else than the stored container. */
   copyIfUnchanged(meter?: Meter): unknown;
+  readonly baseIfUnchanged: object | undefined;
 }
 
 /**
@@ -31,6 +32,11 @@ export function copyOut<Value>(value: Value, path: string, ownLeaf: (leaf: objec
   const copyOther = (object: object): unknown =>
     kindOf(object) === null ? ownLeaf(object) : (draftBehind(object) as Copyable | undefined)?.copyIfUnchanged(meter);
   return copyTree(value, path, 0, copyOther, meter) as Value;
+}
+
+/** The container of the state that a value stands for, if it is an unchanged draft. */
+export function storedBehind(value: object): object | undefined {
+  return (draftBehind(value) as Copyable | undefined)?.baseIfUnchanged;
 }
 
 /** The state has been checked, so it has no cycles, getters, holes or symbols. `onContainer` can throw to stop the work. */

@@ -91,15 +91,21 @@ export class Copier {
   }
 
   #copyLeaf(leaf: object, prototype: object): object | null {
-    if (prototype === Date.prototype)
-      return types.isDate(leaf) && !Object.hasOwn(leaf, "getTime") ? new Date(leaf.getTime()) : null;
-    if (prototype !== Uint8Array.prototype && prototype !== Buffer.prototype) return null;
-    // Bytes whose buffer was detached look empty.
-    if (!types.isUint8Array(leaf) || BYTE_PROPERTIES.some((name) => Object.hasOwn(leaf, name)) || leaf.length === 0) return null;
+    if (!isUsualLeaf(leaf)) return null;
+    if (leaf instanceof Date) return new Date(leaf.getTime());
     this.#size += leaf.length;
     const copy = new Uint8Array(leaf);
     return prototype === Buffer.prototype ? Buffer.from(copy.buffer) : copy;
   }
+}
+
+/** Whether the default codec is known to preserve a value that is not a container. */
+export function isUsualLeaf(leaf: object): leaf is Date | Uint8Array {
+  const prototype = Reflect.getPrototypeOf(leaf);
+  if (prototype === Date.prototype) return types.isDate(leaf) && !Object.hasOwn(leaf, "getTime");
+  if (prototype !== Uint8Array.prototype && prototype !== Buffer.prototype) return false;
+  // Bytes whose buffer was detached look empty.
+  return types.isUint8Array(leaf) && !BYTE_PROPERTIES.some((name) => Object.hasOwn(leaf, name)) && leaf.length > 0;
 }
 
 /** The default codec preserves these values. */

@@ -10,6 +10,7 @@ import { RaftError, type RaftErrorCode } from "../../runtime/api/errors.js";
 import { migrationFailed } from "../../runtime/api/executor.js";
 import type { MachineCodec } from "./codec.js";
 import { CommandError, Rejection } from "./errors.js";
+import { writeIfUsual } from "./json-writer.js";
 import { decode, encodeChecked } from "./round-trip.js";
 import { decodeText } from "./text.js";
 import type { Meter } from "./values.js";
@@ -50,6 +51,16 @@ export function splitCommand(bytes: Uint8Array): { readonly name: string; readon
 
 export function encodeResult(codec: MachineCodec, result: unknown, meter?: Meter): Uint8Array {
   return joined(RESULT, result === undefined ? new Uint8Array() : encodeChecked(codec, { result }, "", meter));
+}
+
+/** Like `encodeResult` for the default codec, with the parameters and the outcomes of `writeIfUsual`. */
+export function encodeResultInPlace(
+  result: unknown,
+  limit: number,
+  stored: (value: object) => object | undefined,
+): Uint8Array | null {
+  const body = result === undefined ? null : writeIfUsual({ result }, limit, stored);
+  return body && joined(RESULT, body);
 }
 
 export function encodeRejection(codec: MachineCodec, { message, details }: Rejection, meter?: Meter): Uint8Array {

@@ -30,7 +30,7 @@ import { NOT_A_COMMAND } from "../values/errors.js";
 import { decodeRefusal, encodeFailure, encodeRefusal, isFailure, splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
-import { InvalidValue, isPromise, type Meter } from "../values/values.js";
+import { InvalidValue, isPromise } from "../values/values.js";
 import { keysAddedTo, without } from "./added-keys.js";
 import type { Applied } from "./applied.js";
 import { Backlog } from "./backlog.js";
@@ -48,7 +48,7 @@ import {
 } from "./entries.js";
 import { Leader } from "./leader.js";
 import { writableCopy } from "./migration.js";
-import { runQuery } from "./query.js";
+import { type Finish, runQuery } from "./query.js";
 import { type Header, IncomingState, isVersionedSnapshot, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 import type { DefinedMachine } from "./types.js";
 
@@ -210,9 +210,9 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
 
   // ---- Reading ----
 
-  read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch, meter?: Meter): Result {
+  read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch, finish?: Finish<Result>): Result {
     const run = (each: (state: State) => Result): Result =>
-      runQuery(this.codec, this.tree, each as (state: object) => Result, stopwatch, meter);
+      runQuery(this.codec, this.tree, each as (state: object) => Result, stopwatch, finish);
     if (pendingMigration(this) === null) return run(query);
     const [keys, refusedBefore] = [this.#addedKeys(), this.refusedReads];
     try {

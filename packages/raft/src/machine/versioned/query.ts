@@ -19,12 +19,15 @@ const PROXIED_READS = 20_000;
 /** How V8 and JavaScriptCore refuse a write to a frozen record. */
 const REFUSED_WRITE = /read.?only property|not extensible|(Cannot|Unable to) delete property/;
 
+/** Takes the place of copying a result out of the state. The result may contain drafts, which `copy` replaces. */
+export type Finish<Result> = (result: Result, copy: (meter: Meter) => Result) => Result;
+
 export function runQuery<Result>(
   codec: MachineCodec,
   tree: StateTree,
   query: (state: object) => Result,
   stopwatch: Stopwatch | undefined,
-  meter: Meter | undefined,
+  finish: Finish<Result> | undefined,
 ): Result {
   const options = { codec, purpose: "query", proxiedReads: PROXIED_READS, stopwatch } as const;
   const outcome = callWithDrafts(tree.queryBase, options, query);
@@ -47,7 +50,8 @@ export function runQuery<Result>(
     if (!outcome.ok) throw outcome.error;
     if (isPromise(outcome.result))
       throw new TypeError("the query returned a promise: it must be synchronous, because the state can change while it waits");
-    return copyOut(outcome.result, "the query's result", ownLeaf, meter);
+    const copy = (meter?: Meter): Result => copyOut(outcome.result, "the query's result", ownLeaf, meter);
+    return finish === undefined ? copy() : finish(outcome.result, copy);
   } finally {
     // Drafts stay usable, because programs return class instances that refer to them. Long arrays change in place, however, so
     // they must either be preserved, or their drafts must fail instead of showing the wrong elements.

@@ -374,4 +374,26 @@ export const VERSIONED: readonly Mutant[] = [
       replace: "void hasOnlyFields;",
     },
   ]),
+  ...bugsIn("packages/raft/src/machine/values/fit.ts", "machine/binary-changes", [
+    {
+      id: "PT18",
+      title: "a malformed change leaves a hole in an array",
+      find: "return before + appended >= length;",
+      replace: "return appended >= 0;",
+    },
+    {
+      id: "PT19",
+      title: "a malformed move puts an element in two places",
+      find: "sources !== null && !repeatsObject(array, sources)",
+      replace: "sources !== null || !repeatsObject(array, [])",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/values/state-tree.ts", "machine/binary-changes", [
+    {
+      id: "PT20",
+      title: "a malformed path leads to a built-in prototype",
+      find: "lookUp(kind, container, key);",
+      replace: 'kind === "object" ? Reflect.get(container, key as string) as unknown : lookUp(kind, container, key);',
+    },
+  ]),
 ];
