@@ -71,8 +71,8 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
       return seen;
     },
   };
-  // A quarter of the clusters have a member that cannot apply moves.
-  const code = { version: 9, allowed: 9, entryFormat: random.below(4) === 0 ? 1 : 2 };
+  // Some clusters have a member that cannot apply moves, or batch entries.
+  const code = { version: 9, allowed: 9, entryFormat: Math.min(3, 1 + random.below(5)) };
   const context = { maxEntryBytes: 2 ** 24, members: () => [{ name: "a", code }] };
   // The programs delete keys and report the text "undefined", which would look like a missing migration if `initial` had those keys.
   const definition = defineMachine({ version: 1, initial: {}, commands });
@@ -96,7 +96,7 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
   for (let batch = 0; batch < 3; batch += 1) {
     const before = text(model);
     const snapshot = running.machine.snapshot();
-    const steps = Array.from({ length: 1 + random.below(5) }, () => ({
+    const steps = Array.from({ length: 1 + random.below(size > 100 ? 5 : 12) }, () => ({
       program: random.below(2 ** 31),
       ending: ["rejects", "unstorable"][random.below(8)] ?? "commits",
     }));

@@ -14,6 +14,7 @@ import {
 } from "../../src/runtime/api/executor.js";
 import type { RaftNode, ReadOptions } from "../../src/runtime/index.js";
 import { mixedBytes } from "../../src/runtime/mix.js";
+import { slotsOf } from "../../src/sim/checks/checked-executor.js";
 import type { SeededRandom } from "../../src/sim/index.js";
 
 /** Puts the commands themselves in the log, as a classic machine did, so that the instance replays them. */
@@ -121,24 +122,32 @@ export class LocalLeader<State, Commands> {
     return this.machine.apply(entries.map((data) => ({ index: this.log.push(data), term: 1, data })));
   }
 
-  /** Runs the commands in random pipelined batches, and applies random parts of the log between any two. Returns their results. */
+  /**
+   * Runs the commands in random pipelined batches and entries, and applies random parts of the log between any two. Returns their
+   * results. Sometimes the unapplied entries are lost, and their commands run again.
+   */
   pipelined(commands: readonly Uint8Array[], random: SeededRandom): readonly (Uint8Array | undefined)[] {
-    const entries: Uint8Array[] = [];
     const results: (Uint8Array | undefined)[] = [];
-    const applyUpTo = (end: number): number => results.push(...this.apply(entries.slice(results.length, end)));
+    let appended: Uint8Array[] = [];
+    const applyFirst = (count: number): void => {
+      for (const result of this.apply(appended.splice(0, count))) {
+        const slots = slotsOf(this.machine, result);
+        results.push(...(slots === null ? [result] : Array.from({ length: slots.count }, (_, slot) => slots.resultAt(slot))));
+      }
+    };
     let batch = this.leader.begin();
-    let appended = 0;
-    for (const command of commands) {
-      entries.push(execute(batch, command));
-      const endsBatch = random.chance(600);
-      if (endsBatch) appended = entries.length;
-      if (random.chance(500)) applyUpTo(Math.min(appended, results.length + 1 + random.below(2)));
+    for (let next = 0; next < commands.length; ) {
+      batch.add(commands[next++] as Uint8Array, PLAIN_SLOT);
+      const endsBatch = random.chance(500) || next === commands.length;
+      if (endsBatch) appended.push(...batch.take().entries);
+      if (random.chance(400)) applyFirst(1 + random.below(2));
       // This freezes the state, so that the next entry replaces the containers that it changes.
       if (random.chance(300)) void this.machine.state;
-      if (!this.leader.mayRunAhead()) applyUpTo(appended);
-      if (endsBatch) batch = this.leader.begin(results.length < appended);
+      if (!this.leader.mayRunAhead()) applyFirst(appended.length);
+      if (endsBatch && random.chance(100)) [appended, next] = [[], results.length];
+      if (endsBatch) batch = this.leader.begin(appended.length > 0);
     }
-    applyUpTo(entries.length);
+    applyFirst(appended.length);
     return results;
   }
 

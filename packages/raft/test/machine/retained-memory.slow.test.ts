@@ -23,14 +23,14 @@ test("a classic machine's record does not keep the argument that its substring c
 
 const QUERIES = `
 import { defineMachine } from "@quorate/raft";
-import { testMachine } from "@quorate/raft/testing";
+import { createTestMachine } from "@quorate/raft/testing";
 const queries = {
   distinct: (state, count) => Array.from({ length: count }, (_, id) => ({ id })),
   repeated: (state, count) => new Map([["rows", Array.from({ length: count }).fill({})]]),
   stored: (state, count) => Array.from({ length: count / 1000 }, () => state.rows),
 };
-const tiny = defineMachine({ version: 1, initial: { rows: Array.from({ length: 1000 }, () => ({})) }, commands: {}, queries });
-const calls = tiny.at(testMachine(tiny));
+const tiny = defineMachine({ version: 1, initial: { rows: Array.from({ length: 1000 }, () => ({})) }, commands: { none() {} }, queries });
+const calls = tiny.at(createTestMachine(tiny));
 for (const [name, count] of [["distinct", 2e6], ["repeated", 6e6], ["stored", 6e6]])
   console.log(await calls[name](count).catch((error) => error.message));
 `;

@@ -106,6 +106,10 @@ export class Leader implements MachineLeader {
     return Math.max(entryFormat, Math.min(...formats, isHostReady === undefined && version > 0 ? BATCH_FORMAT : 2));
   }
 
+  watchView(): (() => boolean) | null {
+    return this.#pipeline?.watchView() ?? null;
+  }
+
   /** The whole log is applied, so any entries that remain are lost, and their timers must fire again. */
   #endPipeline(): void {
     if (this.#pipeline?.isApplied === false) this.#timers = new TimerQueue(this.#applied.timers);

@@ -4,6 +4,7 @@
  */
 import { invariant } from "../../core/invariants.js";
 import { PendingTree, viewOf } from "../drafts/pending-tree.js";
+import { copyStored } from "../drafts/plain-copy.js";
 import type { Change } from "../values/change.js";
 import type { Applied } from "./applied.js";
 import type { Link, Step } from "./entries.js";
@@ -29,6 +30,7 @@ export class Pipeline {
   #bytes = 0;
   /** The bytes that have been applied since the last sweep. */
   #expiredBytes = 0;
+  #isOpen = false;
 
   constructor(applied: Applied, firstStamp: number, entryFormat: number) {
     this.entryFormat = entryFormat;
@@ -52,6 +54,7 @@ export class Pipeline {
   /** Makes a command of the next entry visible to later ones. Nothing may modify the changes or their values afterwards. */
   stage(changes: readonly Change[], steps: readonly Step[]): void {
     this.catchUp();
+    this.#isOpen = true;
     for (const change of changes) this.pending.stage(this.#applied.tree.draftBase, change);
     if (steps.length > 0) this.staged.record(steps, this.link.stamp);
   }
@@ -61,6 +64,7 @@ export class Pipeline {
     const { stamp } = this.link;
     this.#lengths.push(entry.length);
     this.#bytes += entry.length;
+    this.#isOpen = false;
     this.pending.tick += 1;
     this.link = { base: stamp, stamp: stamp + 1 };
     return entry;
@@ -70,6 +74,18 @@ export class Pipeline {
   view(): object {
     this.catchUp();
     return viewOf(this.pending.rootFor(this.#applied.tree.draftBase), this.pending.changes) as object;
+  }
+
+  /**
+   * For the simulator. Returns a function that tells whether the present view has proved wrong, which is known while exactly the sealed
+   * entries are applied. Returns null if there is nothing to compare, or a part of the view is not sealed yet.
+   */
+  watchView(): (() => boolean) | null {
+    if (this.#isOpen || this.isApplied) return null;
+    const [view, { base }, applied] = [this.view(), this.link, this.#applied];
+    const { codec } = applied.definition;
+    const encoded = (state: object): Buffer => Buffer.from(codec.encode(copyStored(codec, state)));
+    return () => applied.header.stamp === base && !encoded(view).equals(encoded(applied.tree.draftBase));
   }
 
   /** Lets the effects of the applied entries expire. */

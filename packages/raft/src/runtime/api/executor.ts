@@ -155,6 +155,8 @@ export interface MachineLeader {
    * If a migration is pending, the batch runs it. The node decides when that may happen (group/machine/succession.ts).
    */
   begin(isAhead?: boolean): Batch;
+  /** For the simulator. The function tells whether the state that the next command would see differs from the one that was committed. */
+  watchView?(): (() => boolean) | null;
   waitingFor(): readonly string[];
   /** Why this leader could not change the state's version, or null. It does not try again. */
   versionFailure(): string | null;

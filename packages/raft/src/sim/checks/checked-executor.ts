@@ -3,7 +3,7 @@
  * to the entry that has the command's slot, and runs the machine's code with simulated clocks and randomness.
  *
  * It checks Exactly once (docs/internals/invariants.md): a leader does not run a command that its state already contains, or that
- * its pipeline has already run.
+ * its pipeline has already run. It also checks that a leader's last view through its pipeline equals its state once that has drained.
  */
 import { type Batch, type Executor, executorOf, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
 import { countSlots, Slots } from "../../runtime/api/slots.js";
@@ -51,13 +51,20 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
     lead(context): MachineLeader {
       const leader = run(() => inner.lead({ ...context, maxEntryBytes: context.maxEntryBytes - NUMBER_BYTES }));
       let pipeline: Computed = { position: 0, executed: new Set() };
+      let isViewWrong: (() => boolean) | null = null;
+      const watched = <T>(body: () => T): T => {
+        if (isViewWrong?.() === true) owner.complain(`${owner.name} showed its commands another state than it then committed`);
+        const result = run(body);
+        isViewWrong = leader.watchView?.() ?? null;
+        return result;
+      };
       return {
-        idleMs: (runsAhead) => run(() => leader.idleMs(runsAhead)),
-        mayRunAhead: () => run(() => leader.mayRunAhead()),
+        idleMs: (runsAhead) => watched(() => leader.idleMs(runsAhead)),
+        mayRunAhead: () => watched(() => leader.mayRunAhead()),
         begin(runsAhead) {
           if (runsAhead !== true) pipeline = { position: owner.position(), executed: new Set() };
-          const batch = run(() => leader.begin(runsAhead));
-          return checkedBatch(batch, pipeline, owner);
+          const batch = watched(() => leader.begin(runsAhead));
+          return checkedBatch({ ...batch, take: () => watched(() => batch.take()) }, pipeline, owner);
         },
         waitingFor: () => leader.waitingFor(),
         versionFailure: () => leader.versionFailure(),

@@ -69,7 +69,7 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD17",
       title: "an object with the key $ is logged as if it were a tagged value",
-      find: "!Object.hasOwn(value, \"$\")",
+      find: '!Object.hasOwn(value, "$")',
       replace: "true",
     },
   ]),
