@@ -10,6 +10,8 @@ import { SUBJECTS, type Subject } from "./subjects.js";
 const CALLS = ["raft", "quorate", "raft-testing", "quorate-testing", "raft-check", "raft-sim"].flatMap(callsOf);
 
 const EXEMPT = new Set([
+  // Only a host calls it.
+  "raft KindHooks",
   // The program implements these, and the library calls them.
   ...["MachineCodec", "AbortSignalLike", "NodeLogger", "StateMachine", "DurableStorage", "StateRewrite"].map(
     (name) => `raft ${name}`,
