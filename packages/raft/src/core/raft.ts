@@ -28,6 +28,7 @@ import { campaignsFrom, leaseEnd, leaseHolds, readByLease, usesLeases } from "./
 import { addRead, forwardRead } from "./reads/read-index.js";
 import { peerLost } from "./replication/append-entries.js";
 import { advanceCommit, recordApplied } from "./replication/commit.js";
+import { noteWriteCompleted } from "./replication/live-hosts.js";
 import { type ProposeOutcome, proposeCommands, respondToProposal } from "./replication/log-append.js";
 import type { Progress } from "./replication/progress.js";
 import { leaderReturned, memberReturned, resetIdle, wakeBecauseOf } from "./replication/quiescence.js";
@@ -116,6 +117,7 @@ export class Raft {
       if (ticket <= persistence.completedTicket || ticket >= persistence.nextTicket) return;
       persistence.completedTicket = ticket;
       if (state.log.completed(ticket)) emit(state, { type: "entriesDurable", durableIndex: state.log.durableIndex });
+      noteWriteCompleted(state);
       releaseHeld(state);
       finishIfCaughtUp(state);
       countOwnVote(state);

@@ -51,11 +51,11 @@ export function finishTurn(state: RaftState): void {
     confirmReads(state);
   }
   if (mustResume(state)) broadcastHeartbeat(state);
+  quiesceAfterWork(state);
   if (state.mustReplicate) {
     state.mustReplicate = false;
     replicate(state);
   }
-  quiesceAfterWork(state);
   state.output.persist = takeBatch(state);
   state.output.committed = takeCommitted(state);
   announceCommitted(state);

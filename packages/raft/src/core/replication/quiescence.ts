@@ -14,9 +14,9 @@
  *    large commands, because only a follower that is awake can find that they arrive too slowly (election/slow-leader.ts).
  * 2. After work, the leader quiesces once its log is durable and committed, and every present member has acknowledged it. If work
  *    followed work within a heartbeat interval, it first waits for one quiet interval.
- * 3. The commit notice precedes Quiesce, because followers before 0.12.0 stay awake without it (runtime/group/loop/commit-notices.ts).
- * 4. A follower whose log matches also commits on Quiesce, and an append that adds nothing does not wake it. Otherwise a lost or
- *    late notice would leave it awake under a quiescent leader, and it would campaign.
+ * 3. A follower whose log matches commits on Quiesce, which therefore replaces a commit notice that has not been sent yet.
+ * 4. An append that adds nothing does not wake a follower. Otherwise a late notice would leave it awake under a quiescent leader, and
+ *    it would campaign.
  * 5. Entries replace heartbeats for at most one interval. Signs of life, check-quorum and the driver's time slices all assume that
  *    an awake leader is never silent for longer, unless the follower's response is outstanding (live-hosts.ts).
  * 6. Work never postpones the idle round, whose responses carry the checksums that reveal a divergence.
@@ -51,7 +51,7 @@ function isIdle(state: RaftState, leadership: Leadership): boolean {
   if (index !== state.committedConfigurationIndex || isJoint(configuration) || configuration.staged !== null) return false;
   for (const progress of leadership.progress.values()) {
     if (progress.removalNotice !== null) return false;
-    if (!isAbsent(progress) && (progress.matchIndex !== log.lastIndex || progress.sentCommit < commitIndex)) return false;
+    if (!isAbsent(progress) && progress.matchIndex !== log.lastIndex) return false;
   }
   // Without a quorum, heartbeats must continue so that check-quorum can depose the leader.
   const isPresent = (id: MemberId): boolean => {
@@ -66,7 +66,7 @@ function isIdle(state: RaftState, leadership: Leadership): boolean {
  * of many groups overload a process, every response is late, and the groups would keep each other awake. `extraRounds` earlier
  * rounds count too, because on slow links the members can take turns, so that no single round finds all their responses.
  */
-function hasRecentContact({ progress }: Leadership, extraRounds = 0): boolean {
+function hasRecentContact({ progress }: Leadership, extraRounds: number): boolean {
   for (const each of progress.values()) if (!isAbsent(each) && each.unansweredRounds > extraRounds) return false;
   return true;
 }
@@ -89,7 +89,7 @@ export function considerQuiescence(state: RaftState, leadership: Leadership, isC
   else if (!isWorking(leadership)) enterPhase(state, leadership, "heartbeats");
 }
 
-function isWorking({ phase }: Leadership): boolean {
+export function isWorking({ phase }: Leadership): boolean {
   return phase === "work" || phase === "steadyWork";
 }
 
@@ -111,7 +111,7 @@ export function noteWork(state: RaftState): void {
 }
 
 /** Rule 6. */
-function idleRoundAt({ options }: RaftState, { roundAt }: Leadership): Micros {
+export function idleRoundAt({ options }: RaftState, { roundAt }: Leadership): Micros {
   return roundAt + options.idleHeartbeatMicros;
 }
 
@@ -125,12 +125,19 @@ export function entriesSufficeUntil(state: RaftState): Micros {
   return Math.min(since + options.heartbeatIntervalMicros, idleRoundAt(state, leadership));
 }
 
+/** Rule 2. A heartbeat that was sent while the leader waited for other members needs no response, or they could take turns forever. */
+function hasRespondedToWork({ progress, workedAt }: Leadership): boolean {
+  for (const each of progress.values())
+    if (!isAbsent(each) && each.unansweredRounds > 0 && each.lastContact <= workedAt) return false;
+  return true;
+}
+
 /** Rule 2. Returns true if the leader has quiesced. */
 export function quiesceAfterWork(state: RaftState): boolean {
   const { leadership, options, now } = state;
   if (leadership === null || !isWorking(leadership) || now >= idleRoundAt(state, leadership)) return false;
   if (leadership.phase === "steadyWork" && now - leadership.workedAt < options.heartbeatIntervalMicros) return false;
-  if (!isIdle(state, leadership) || !hasRecentContact(leadership)) return false;
+  if (!isIdle(state, leadership) || !hasRespondedToWork(leadership)) return false;
   quiesce(state, leadership);
   return true;
 }
@@ -140,13 +147,14 @@ function quiesce(state: RaftState, leadership: Leadership): void {
   state.heartbeatDeadline = idleRoundAt(state, leadership);
   leadership.quorumCheckAt = Number.MAX_SAFE_INTEGER;
   // An absent member may still receive messages, and would campaign if the heartbeats just stopped.
-  for (const id of leadership.progress.keys()) sendQuiesce(state, id);
+  for (const progress of leadership.progress.values()) sendQuiesce(state, progress);
   announce(state, "quiescent");
 }
 
-function sendQuiesce(state: RaftState, to: MemberId): void {
+function sendQuiesce(state: RaftState, progress: Progress): void {
   const { currentTerm: term, log } = state;
-  send(state, to, { type: "Quiesce", term, lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm });
+  if (progress.matchIndex === log.lastIndex) progress.sentCommit = log.lastIndex;
+  send(state, progress.id, { type: "Quiesce", term, lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm });
 }
 
 /**
@@ -163,7 +171,7 @@ export function memberReturned(state: RaftState, progress: Progress): void {
   if (state.hosts?.heardAt(progress.id) == null) return resetIdle(state);
   progress.unreachable = false;
   progress.unansweredRounds = 0;
-  sendQuiesce(state, progress.id);
+  sendQuiesce(state, progress);
 }
 
 /** If this ends quiescence, followers must respond again from now on, or check-quorum deposes the leader. */
@@ -203,7 +211,7 @@ export function handleQuiesce(state: RaftState, from: MemberId, message: Quiesce
   noteLeaderContact(state, from);
   const { log, options, repair } = state;
   if (repair !== null || log.lastIndex !== message.lastLogIndex || log.lastTerm !== message.lastLogTerm) return;
-  // Rule 4. A leader quiesces only if its whole log is committed, and this log is the same (Log Matching).
+  // Rule 3. A leader quiesces only if its whole log is committed, and this log is the same (Log Matching).
   followCommit(state, log.lastIndex, log.lastIndex);
   if (options.idleHeartbeatMicros > 0) quiesceFollower(state, state.now);
 }

@@ -54,6 +54,12 @@ class Trio extends Fleet {
     return this.now - start;
   }
 
+  /** These hosts seem to have a backlog that never ends. */
+  lag(names: string): void {
+    for (const name of names)
+      Object.defineProperty(this.node(name, "g0").hostProcess.passes, "isBehind", { get: () => true, set: vi.fn<() => void>() });
+  }
+
   /** Loses everything that the group's replicas on these hosts receive, although their hosts stay up. */
   deafen(names: string): void {
     for (const name of names) this.node(name, "g0").received = () => undefined;
@@ -117,8 +123,7 @@ test("a replica that hangs is excused for at most ten election timeouts, on eith
   expect(trio.secondsUntil(() => trio.leads("a") === 0)).toBeCloseTo(10.5, 0);
   const other = new Trio();
   other.keepBusy();
-  // The host seems to have a backlog that never ends.
-  Object.defineProperty(other.node("a", "g0").hostProcess.passes, "isBehind", { get: () => true, set: vi.fn<() => void>() });
+  other.lag("a");
   other.node("a", "g0").running?.driver.stop();
   const seconds = other.secondsUntil(() => other.leads("b") + other.leads("c") === 1);
   expect(seconds).toBeGreaterThan(8);
@@ -137,9 +142,38 @@ test("an unanswered heartbeat is repeated with backoff, while a follower that re
   trio.deafen("c");
   trio.keepBusy();
   trio.run(6000);
-  // At once, and after about one, two and four seconds.
+  // After about half a second, and then after one, two and four more.
   expect(trio.heartbeatsTo("c")).toBe(4);
   expect(trio.heartbeatsTo("b")).toBeGreaterThan(60);
+});
+
+describe("if the followers' hosts are late, and their disks are slow", () => {
+  function write(trio: Trio, syncSeconds: number): void {
+    trio.lag("bc");
+    for (const name of "bc") trio.at(name).virtualDisk.faults.extraSyncMicros = syncSeconds * 1e6;
+    trio.write("a", "g0", 7);
+    trio.run(3000);
+    expect(trio.sent.filter(({ type }) => type === "RequestPreVote")).toEqual([]);
+    expect(trio.cores("a")).toMatchObject([{ role: "leader", quiescent: true }]);
+  }
+
+  test("no heartbeat queues behind the entries, and nobody campaigns", () => {
+    const trio = new Trio();
+    write(trio, 4);
+    expect(trio.heartbeatsTo("b") + trio.heartbeatsTo("c")).toBeLessThan(3);
+  });
+
+  test("heartbeats resume before check-quorum gives up", () => {
+    const trio = new Trio();
+    write(trio, 14);
+    expect(trio.heartbeatsTo("b")).toBeGreaterThan(0);
+  });
+
+  test("a follower of release 0.13.0 gets its heartbeats", () => {
+    const trio = new Trio({ older: new Set("b") });
+    write(trio, 4);
+    expect(trio.heartbeatsTo("b")).toBeGreaterThan(20);
+  });
 });
 
 test("a lost heartbeat costs one election timeout, and no election", () => {

@@ -4,7 +4,7 @@ import { submitProposal, submitQuery } from "../../../src/runtime/group/requests
 import { encodeNote } from "../../../src/runtime/wire/payload.js";
 import { Fleet } from "./fleet.js";
 import { COST, type LimitedClock } from "./limited-clock.js";
-import { commandOf, type VirtualHostsOptions } from "./virtual-hosts.js";
+import { commandOf } from "./virtual-hosts.js";
 
 /** The same ratio as 3,000 groups with a tenth of a core. */
 const GROUPS = 300;
@@ -13,14 +13,18 @@ const FAST = 125;
 const NAMES = ["a", "b", "c"];
 
 class LimitedFleet extends Fleet {
-  /** The events of all groups since the limits were set, by type. */
+  /** The events and, as `message`, the Raft messages of all groups since the limits were set, by type. */
   readonly counts: Map<string, number>;
   readonly errors: string[] = [];
 
   constructor(millicores: readonly number[], groups = GROUPS) {
     const counts = new Map<string, number>();
-    const happened: VirtualHostsOptions["happened"] = (_host, _group, { type }) => counts.set(type, (counts.get(type) ?? 0) + 1);
-    super("abc", groups, { hasCpuLimits: true, happened });
+    const count = (type: string) => counts.set(type, (counts.get(type) ?? 0) + 1);
+    super("abc", groups, {
+      hasCpuLimits: true,
+      happened: (_host, _group, { type }) => count(type),
+      sent: (_from, payload) => payload.ok && payload.kind === "message" && count("message"),
+    });
     this.counts = counts;
     this.run(3000);
     counts.clear();
@@ -97,6 +101,16 @@ describe.each([
     disturb(fleet);
     expect(fleet.secondsUntilCalm()).toBeLessThan(limitSeconds);
   });
+});
+
+test.each([FAST, 2 * SLOW, SLOW])("a write costs at most 12 messages on hosts with %i millicores", (millicores) => {
+  const fleet = new LimitedFleet([millicores, millicores, millicores]);
+  fleet.burst();
+  fleet.run(5000);
+  fleet.secondsUntilCalm();
+  const written = fleet.cores("a").filter((_core, group) => fleet.read("a", `g${group}`).length === 1).length;
+  expect(written).toBeGreaterThan(0.9 * GROUPS);
+  expect((fleet.counts.get("message") ?? Number.NaN) / written).toBeLessThanOrEqual(12);
 });
 
 test("a host that is short of CPU time says so, until the shortage has ended", () => {

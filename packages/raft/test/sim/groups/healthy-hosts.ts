@@ -19,7 +19,8 @@ const GAPS_MS = [0, 0.3, 1, 5, 30, 90, 99, 101, 105, 150, 400, 1500];
 interface Link {
   sentAt: number;
   roundAt: number;
-  commitIndex: number;
+  /** When the follower should have stored the last entries. */
+  storedAt: number;
   isQuiescent: boolean;
 }
 
@@ -34,6 +35,7 @@ export class HealthyHosts {
   #isChecking = false;
   #pending = 0;
   #roundTripMs = 0;
+  #syncMs = 0;
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
@@ -62,17 +64,19 @@ export class HealthyHosts {
   #sent(key: string, message: Message): void {
     if (message.type !== "AppendEntries" && message.type !== "Heartbeat" && message.type !== "Quiesce") return;
     const now = this.#world.now * 1000;
-    const link = this.#links.get(key) ?? { sentAt: now, roundAt: now, commitIndex: 0, isQuiescent: false };
+    const link = this.#links.get(key) ?? { sentAt: now, roundAt: now, storedAt: 0, isQuiescent: false };
     this.#links.set(key, link);
-    // A leader repeats no heartbeat until the response has had time to arrive (src/core/replication/live-hosts.ts).
-    if (!link.isQuiescent && now - Math.max(link.sentAt, link.roundAt + this.#roundTripMs) > 1.25 * HEARTBEAT_MS)
+    // A leader sends no heartbeat until the previous response has had time to arrive (src/core/replication/live-hosts.ts).
+    const dueAt = Math.max(link.sentAt, Math.max(link.roundAt, link.storedAt) + this.#roundTripMs);
+    if (!link.isQuiescent && now - dueAt > 1.25 * HEARTBEAT_MS)
       this.#violate(`${key}: an awake leader was silent for ${now - link.sentAt} ms`);
     if (now - link.roundAt > IDLE_MS + 1.25 * HEARTBEAT_MS) this.#violate(`${key}: no round for ${now - link.roundAt} ms`);
     if (message.type === "Quiesce") {
-      if (link.commitIndex < message.lastLogIndex) this.#violate(`${key}: Quiesce precedes the commit notice`);
       this.counters.quiesced += 1;
       if (now - link.roundAt > 1000) this.counters.quiescedWithoutRound += 1;
-    } else link.commitIndex = Math.max(link.commitIndex, message.leaderCommit);
+    }
+    // The entries may have to wait for a sync that is in progress.
+    if (message.type === "AppendEntries" && message.entries.length > 0) link.storedAt = now + 2 * this.#syncMs;
     if (message.type === "Heartbeat") link.roundAt = now;
     link.sentAt = now;
     link.isQuiescent = message.type === "Quiesce";
@@ -88,6 +92,7 @@ export class HealthyHosts {
     if (latency > 0)
       world.network.setWeather({ ...FAIR_WEATHER, links: { bytesPerSecond: [1e8], latency, receiptMicros: 400_000 } });
     for (const { virtualDisk } of world.hosts) virtualDisk.faults.extraSyncMicros = this.#pick([0, 0, 0, 20_000, 250_000]);
+    this.#syncMs = Math.max(...world.hosts.map(({ virtualDisk }) => virtualDisk.faults.extraSyncMicros)) / 1000;
     this.#isChecking = true;
     for (let count = 0; count < patterns && this.#violation === null; count += 1) {
       this.#pattern();

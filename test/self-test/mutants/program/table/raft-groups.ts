@@ -12,12 +12,6 @@ export const GROUPS: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/runtime/group/driver.ts", "sim/groups/healthy-hosts", [
     {
-      id: "QU06",
-      title: "Quiesce overtakes the commit notice",
-      find: 'envelope.message.type === "Quiesce" ? this.#notices.takeFor(envelope.to) : undefined',
-      replace: "undefined as Envelope | undefined",
-    },
-    {
       id: "QU15",
       title: "timers give a host's leaders more of the thread than its followers",
       find: "!this.#isScheduled || !this.#parts.isOnHost",
@@ -65,7 +59,7 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "QU09",
       title: "a leader quiesces before every follower has acknowledged its work",
-      find: "if (!isIdle(state, leadership) || !hasRecentContact(leadership)) return false;",
+      find: "if (!isIdle(state, leadership) || !hasRespondedToWork(leadership)) return false;",
       replace: "if (state.commitIndex !== state.log.lastIndex) return false;",
       caughtBy: { file: "core/quiescence" },
     },

@@ -9,8 +9,8 @@ export const LIVE_HOSTS: readonly Mutant[] = [
     {
       id: "LH01",
       title: "a leader repeats heartbeats that are unanswered",
-      find: "return waited < 0 ? 0 : heartbeatSentAt + Math.max(waited, state.options.electionTimeoutMicros);",
-      replace: "return Math.min(waited, 0);",
+      find: "heartbeatSentAt + Math.max(waited, state.options.electionTimeoutMicros);",
+      replace: "0;",
     },
     {
       id: "LH02",
@@ -21,8 +21,20 @@ export const LIVE_HOSTS: readonly Mutant[] = [
     {
       id: "LH12",
       title: "a host that has caught up excuses its silent leader",
-      find: " || hosts.handledThrough(leaderId) >= overdueAt",
+      find: "if (state.held.length === 0 && hosts.handledThrough(leaderId) >= overdueAt) return false;",
       replace: "",
+    },
+    {
+      id: "LH14",
+      title: "a follower campaigns while its leader waits for its disk",
+      find: "state.held.length === 0 && ",
+      replace: "",
+    },
+    {
+      id: "LH15",
+      title: "a leader withholds heartbeats from late followers until check-quorum deposes it",
+      find: "(MAX_EXCUSED_TIMEOUTS * options.electionTimeoutMicros) / 2",
+      replace: "MAX_EXCUSED_TIMEOUTS * options.electionTimeoutMicros * 2",
     },
     {
       id: "LH03",

@@ -57,6 +57,7 @@ export class CommitNotices {
       const delayed = this.#delayed.expedite(to, raft.lastLogIndex);
       if (delayed !== undefined) this.#fresh.set(to, delayed);
     }
+    if (message.type === "Quiesce") this.#supersede(to);
     if (message.type !== "AppendEntries") return false;
     this.#due.delete(to);
     // A caller on that follower is waiting, and no later commit is about to supersede this notice.
@@ -71,13 +72,12 @@ export class CommitNotices {
     return true;
   }
 
-  /** Returns the follower's latest notice, which must precede Quiesce (core/replication/quiescence.ts, rule 3). */
-  takeFor(to: MemberId): Envelope | undefined {
-    const notice = this.#delayed.take(to) ?? this.#fresh.get(to) ?? this.#due.get(to);
+  /** Quiesce commits the whole log (core/replication/quiescence.ts, rule 3). */
+  #supersede(to: MemberId): void {
+    this.#delayed.take(to);
     this.#fresh.delete(to);
     this.#due.delete(to);
     if (this.#hasNoneDue) this.#heldSince = null;
-    return notice;
   }
 
   /** Returns the notices that are due at the end of a turn. `hasCallers` is true if a local caller is waiting for a command. */

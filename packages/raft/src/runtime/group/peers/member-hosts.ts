@@ -11,6 +11,9 @@ type Monitor = Pick<ProcessServices, "handledThrough" | "heardAt" | "isDown" | "
  */
 type Trouble = "notRunning" | "campaigning";
 
+/** A follower of release 0.13.0 would campaign while its response waits for its disk. */
+const BACKLOG_VERSION = 15;
+
 export class MemberHosts implements HostMonitor {
   readonly #process: Monitor;
   readonly #group: Required<Pick<HostMonitor, "mayChangeVoters">>;
@@ -37,6 +40,10 @@ export class MemberHosts implements HostMonitor {
 
   handledThrough(member: MemberId): Micros {
     return this.#process.handledThrough(member);
+  }
+
+  hasBacklog(member: MemberId, sentAt: Micros): boolean {
+    return this.handledThrough(member) < sentAt && (this.#process.peers.helloOf(member)?.version ?? 0) >= BACKLOG_VERSION;
   }
 
   noteTrouble(member: MemberId, trouble: Trouble): void {
