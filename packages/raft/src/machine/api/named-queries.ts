@@ -120,6 +120,7 @@ async function* watchRoute(
   message: Uint8Array,
   { signal }: WatchQueryOptions,
 ): AsyncGenerator<Uint8Array, void> {
+  const queryDigest = calls.digestOf(message);
   let previous: Previous | undefined;
   try {
     for (;;) {
@@ -128,7 +129,7 @@ async function* watchRoute(
         previous,
       });
       if (signal?.aborted === true) return;
-      previous = { record, seen: { index, digest: calls.digestOf(result) } };
+      previous = { record, queryDigest, seen: { index, digest: calls.digestOf(result) } };
       yield result;
     }
   } catch (error) {

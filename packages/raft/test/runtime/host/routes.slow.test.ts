@@ -8,7 +8,7 @@ import { CHANGE } from "./recovery-world.js";
 import { commandOf, type VirtualHostsOptions } from "./virtual-hosts.js";
 
 const QUERIES = {
-  count: (state: State) => state.orders.length,
+  count: (state: State, _tag?: number) => state.orders.length,
   orders: (state: State) => state.orders,
   crash: (state: State) => (state.orders[999] as string).length,
   text: (_state: State, length: number) => "x".repeat(length),
@@ -92,11 +92,12 @@ class Shops extends Fleet {
     }
   }
 
-  /** Collects the values of a watch. */
-  watch(host: string, signal?: AbortSignal) {
+  /** Collects the values of a watch. Watches with different tags cannot share a request. */
+  watch(host: string, signal?: AbortSignal, tag?: number) {
     const seen = { values: [] as number[], end: null as unknown };
     const follow = async (): Promise<void> => {
-      for await (const count of shop.watchQuery(this.route(host), "count", signal && { signal })) seen.values.push(count);
+      for await (const count of shop.watchQuery(this.route(host), "count", { args: [tag], ...(signal && { signal }) }))
+        seen.values.push(count);
     };
     void follow()
       .then(
@@ -495,7 +496,7 @@ describe("beyond a limit, a call is refused at once", () => {
 
   it("for watches, while the accepted ones continue, and leave room for reads", async () => {
     const world = new Shops({ options: { maxPendingReads: 4 } });
-    const watches = Array.from({ length: 5 }, () => world.watch("e"));
+    const watches = Array.from({ length: 5 }, (_, tag) => world.watch("e", undefined, tag));
     await world.pass(100);
     expect(await world.settled(shop.client(world.api(world.leader()).group("g0") as never).read(() => "served"))).toBe("served");
     await world.settled(world.shop("e").order("anvil"));
@@ -557,7 +558,7 @@ describe("no election is caused, and the unsent bytes stay bounded", () => {
   it("by 10,000 watches", async () => {
     const world = new Shops();
     const before = termsOf(world);
-    const watches = Array.from({ length: 10_000 }, () => world.watch("e"));
+    const watches = Array.from({ length: 10_000 }, (_, tag) => world.watch("e", undefined, tag));
     await world.pass(200);
     await world.settled(world.shop("d").order("anvil"));
     await world.pass(200);

@@ -4,7 +4,8 @@
  */
 import type { Index } from "../../../src/core/index.js";
 import { NAMED_CALLS, type NamedCalls } from "../../../src/runtime/api/named-calls.js";
-import type { Call, CallRequest } from "../../../src/runtime/host/routing/call.js";
+import { Call, type CallRequest } from "../../../src/runtime/host/routing/call.js";
+import type { Abortable } from "../../../src/runtime/host/routing/shared-watches.js";
 import type { SeededRandom } from "../../../src/sim/ports/random.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { commandOf, Ledger, numberOf } from "../../runtime/host/virtual-hosts.js";
@@ -60,9 +61,9 @@ export class RoutedClients extends HostClients {
     const bytes = 4 + random.below(random.chance(50) ? 200_000 : 3000);
     this.#inProcess(host, () => {
       const observed = new Map(this.observed);
-      let call: Call | null = null;
+      let call: Abortable | null = null;
       // A call can find its group only after a read of the list.
-      const groupOf = (): number => call?.record?.group ?? 0;
+      const groupOf = (): number => (call instanceof Call ? call.record : null)?.group ?? 0;
       const write = this.addWrite({
         get group() {
           return groupOf();
@@ -106,7 +107,7 @@ export class RoutedClients extends HostClients {
       operation: "query",
       message: QUERY,
       isOfWatch: true,
-      previous: { record, seen: { index, digest: digestOf(result) } },
+      previous: { record, queryDigest: digestOf(QUERY), seen: { index, digest: digestOf(result) } },
     } as const;
     this.#call(watch.host, request, (error, next) => {
       this.#watches.delete(watch);
@@ -145,7 +146,7 @@ export class RoutedClients extends HostClients {
     if (opened) clock.asNode(body);
   }
 
-  #call(host: string, request: Omit<CallRequest, "caller" | "timeoutMs">, settle: Call["settle"]): Call | null {
+  #call(host: string, request: Omit<CallRequest, "caller" | "timeoutMs">, settle: Call["settle"]): Abortable | null {
     const { clock, host: process } = this.world.at(host);
     const existing = this.#created.get(request.name);
     if (request.previous === undefined)

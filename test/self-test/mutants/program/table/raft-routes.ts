@@ -6,6 +6,20 @@ const SIMULATION = "sim/groups/routed-hosts";
 const named = (test: string) => ({ file: "runtime/host/routes", test });
 
 export const ROUTES: readonly Mutant[] = [
+  ...bugsIn(`${ROUTING}/shared-watches.ts`, "runtime/host/shared-watches", [
+    {
+      id: "RT20",
+      title: "a shared request takes a watch back in time",
+      find: "result.index < watch.previous.seen.index",
+      replace: "result.index < 0",
+    },
+    {
+      id: "RT21",
+      title: "a watch that ends takes the others with it",
+      find: "if (shared.watches.size === 0) shared.call",
+      replace: "shared.call",
+    },
+  ]),
   ...bugsIn(`${ROUTING}/rules.ts`, SIMULATION, [
     {
       id: "RT01",

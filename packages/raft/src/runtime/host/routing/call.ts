@@ -80,6 +80,8 @@ export interface CallRequest {
 export interface Previous {
   readonly record: GroupRecord;
   readonly seen: Seen;
+  /** Identifies the query and its arguments (shared-watches.ts). */
+  readonly queryDigest: string;
 }
 
 export class Call implements AttemptOwner {

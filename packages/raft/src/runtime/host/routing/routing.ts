@@ -24,6 +24,7 @@ import { IncomingCalls } from "./incoming-calls.js";
 import { LocalReplicas, type ReplicaView } from "./local-replicas.js";
 import { Outbox } from "./outbox.js";
 import { Quotas } from "./quotas.js";
+import { type Abortable, SharedWatches } from "./shared-watches.js";
 
 /** A closing host waits for calls for an election timeout, but never longer than this, so that it exits promptly. */
 const MAX_DRAIN_MICROS = 2_000_000;
@@ -40,6 +41,7 @@ export class Routing {
   readonly #parts: CallParts;
   readonly #quotas: Quotas<string>;
   readonly #calls = new Set<Call>();
+  readonly #watches = new SharedWatches((request, settle) => this.#start(request, settle));
   /** The hosts that have not acknowledged that this one is closing. Null until it does. */
   #unacknowledged: Set<MemberId> | null = null;
   #onDrained: (() => void) | null = null;
@@ -62,7 +64,11 @@ export class Routing {
   }
 
   /** `settle` can be called before this returns. The message must not change until then. */
-  submit(request: CallRequest, settle: Call["settle"]): Call | null {
+  submit(request: CallRequest, settle: Call["settle"]): Abortable | null {
+    return request.previous === undefined ? this.#start(request, settle) : this.#watches.hold(request, request.previous, settle);
+  }
+
+  #start(request: CallRequest, settle: Call["settle"]): Call | null {
     const refusal = this.#refusal(request);
     if (refusal !== null) {
       this.#count(request, refusal);
