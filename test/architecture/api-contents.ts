@@ -39,6 +39,7 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
   "@quorate/raft/testing": {
     "Run a state machine in a unit test": ["createTestMachine"],
     "Run a cluster in a unit test": ["createTestCluster"],
+    "Run hosts and objects in a unit test": ["createTestHosts"],
   },
   "@quorate/raft/sim": {
     "Simulate a workload": ["simulate", "Workload"],
@@ -95,7 +96,7 @@ export const EVERYDAY: Readonly<Record<string, readonly string[]>> = {
   quorate: ["openStore", "connect", "json", "openServer"],
   "quorate/testing": ["openMemoryStore", "startCluster"],
   "@quorate/raft": ["defineMachine", "openRaftNode", "openReplica", "openRaftHost", "writeBackupFile", "restoreDirectory"],
-  "@quorate/raft/testing": ["createTestMachine", "createTestCluster"],
+  "@quorate/raft/testing": ["createTestMachine", "createTestCluster", "createTestHosts"],
   "@quorate/raft/sim": ["simulate"],
   "@quorate/raft/check": ["checkHistory"],
 };
@@ -205,6 +206,7 @@ export const ESSENTIALS: readonly { task: string; from: string; entries: Readonl
     entries: {
       createTestMachine: "Runs a versioned machine in memory",
       createTestCluster: "Runs a cluster that a test can crash and partition",
+      createTestHosts: "Does the same for hosts, with objects, routes and placement",
     },
   },
   {

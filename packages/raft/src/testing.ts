@@ -1,5 +1,5 @@
 /**
- * @quorate/raft/testing: runs a state machine, or a whole cluster, in memory and in virtual time.
+ * @quorate/raft/testing: runs a state machine, or a whole cluster of nodes or hosts, in memory and in virtual time.
  *
  * ```ts
  * const machine = createTestMachine(seats);
@@ -14,7 +14,9 @@ import "./index.js";
 
 export { createTestMachine } from "./machine/testing/test-machine.js";
 export type { DeployOptions, TestMachine, TestMachineOptions } from "./machine/testing/types.js";
+export type { TestHost, TestHostOptions, TestHosts, TestHostsOptions } from "./testing/host-types.js";
 export { createTestCluster } from "./testing/test-cluster.js";
+export { createTestHosts } from "./testing/test-hosts.js";
 export type {
   NetworkOptions,
   NodeOrId,
@@ -22,6 +24,7 @@ export type {
   SentMessage,
   TestCluster,
   TestClusterOptions,
+  TestControls,
   TestNode,
   WaitOptions,
 } from "./testing/types.js";

@@ -61,6 +61,7 @@ test.each([
     ["70", "30", "insufficient funds { balance: 30 }", "65", "sending the ticket for A1", "expire", "0", "nothing found"],
   ],
   ["test-clusters.md", ["1", "[ 'coffee' ]", "true", "[ 1, 2, 3 ]", "true"]],
+  ["test-hosts.md", ["[ 'ada' ]", "[ 'ada' ]"]],
   ["state-machine-interface.md", ["reserved", "Ada"]],
 ])(
   "the state machine of docs/guides/%s runs as one program",

@@ -188,14 +188,25 @@ export const SUBJECTS: Readonly<Record<string, () => Promise<Subject>>> = {
   quorate: ofQuorateFunctions,
   "quorate Store": ofStore,
   "quorate Transaction": ofTransaction,
-  "raft-testing": stateless(raftTesting, { definition: counter, stateMachine: counter }),
+  "raft-testing": stateless(raftTesting, { definition: counter, stateMachine: counter, hostOptions: { objects: { counter } } }),
   async "raft-testing TestMachine"() {
     const machine = raftTesting.createTestMachine(counter);
     return { target: machine, samples: { ms: 1, handlers: {}, definition: counter }, state: () => machine.now };
   },
   async "raft-testing TestCluster"() {
     const cluster = closedLater(await raftTesting.createTestCluster(counter));
-    const samples = { id: "a", node: "a", from: "a", to: "b", ms: 1, condition: () => true };
+    const samples = { id: "a", node: "a" };
+    return { target: cluster, samples, state: () => [cluster.now, cluster.nodes.map((node) => node.status().boot)] };
+  },
+  async "raft-testing TestHosts"() {
+    const cluster = closedLater(await raftTesting.createTestHosts({ objects: { counter } }));
+    await cluster.host("a").objects.counter("acme").add();
+    const samples = { id: "a", host: "a", group: "counter/acme" };
+    return { target: cluster, samples, state: () => [cluster.now, cluster.hosts.map((host) => host.status().host.boot)] };
+  },
+  async "raft-testing TestControls"() {
+    const cluster = closedLater(await raftTesting.createTestCluster(counter));
+    const samples = { node: "a", from: "a", to: "b", ms: 1, condition: () => true };
     return { target: cluster, samples, state: () => [cluster.now, cluster.nodes.map((node) => node.status().boot)] };
   },
   "quorate-testing": stateless(quorateTesting),

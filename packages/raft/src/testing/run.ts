@@ -36,9 +36,7 @@ export class Run {
     this.#failOnError = failOnError;
     this.time = new VirtualTime(epoch, this.newRandom(), (error) => this.fail(error.message, { cause: error }));
     this.network = new VirtualNetwork({ scheduler: this.time.scheduler, random: this.newRandom() });
-    const complain = (text: string): never => {
-      throw this.fail(`a safety check failed: ${text}`);
-    };
+    const { complain } = this;
     this.checks = ruleObserver(new RaftRules(complain), new PersistentStateChecker(complain));
     const trace = (record: TraceRecord): void => {
       if (this.failure === null && (this.#history?.records.push(record) ?? 0) > MAX_RECORDS) this.#history = null;
@@ -73,6 +71,10 @@ export class Run {
   /** Lets time pass until the promise settles. A failed check replaces its outcome. */
   readonly call = <Result>(promise: Promise<Result>): Promise<Result> =>
     promise.finally(this.time.begin("call")).finally(() => this.throwIfFailed());
+
+  readonly complain = (text: string): never => {
+    throw this.fail(`a safety check failed: ${text}`);
+  };
 
   throwIfFailed(): void {
     if (this.failure !== null) throw this.failure;

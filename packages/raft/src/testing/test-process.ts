@@ -1,157 +1,146 @@
-/** One process of a test cluster: a real node on virtual ports, from its start until it is closed or crashes. */
-
+/** One process of a test cluster, on virtual ports, from its start until it is closed or crashes. It runs a node or a host. */
 import type { Raft } from "../core/raft.js";
 import { TEST_STOPWATCH } from "../machine/testing/clock.js";
-import { logNode, writerOf } from "../platform/log/logger.js";
 import { ASYNC_CONTEXTS, detached } from "../platform/process/async-context.js";
-import { checkNodeOptions } from "../runtime/api/options.js";
-import { createNodeApi, NodeHost, type RaftNodeOptions, type StateMachine, type Transport } from "../runtime/index.js";
-import { decodePayload } from "../runtime/wire/payload.js";
+import type { Group } from "../runtime/group/group.js";
+import type { NodeEvent, NodeStatus, Ports, Transport } from "../runtime/index.js";
+import { decodePayload, type Payload } from "../runtime/wire/payload.js";
 import { firstAddress, nameAt } from "../sim/cluster.js";
 import { VirtualClock } from "../sim/ports/virtual-clock.js";
 import type { VirtualDisk } from "../sim/ports/virtual-disk.js";
-import { TracedRaft } from "../sim/reference/index.js";
 import { describeEntry } from "./describe-entry.js";
 import type { Run } from "./run.js";
-import { testNode } from "./test-node.js";
-import type { TestNode } from "./types.js";
+import type { SentMessage } from "./types.js";
 
-export class TestProcess {
+export abstract class TestProcess {
   readonly id: string;
-  readonly options: RaftNodeOptions;
   readonly disk: VirtualDisk;
-  readonly node: TestNode;
-  /** Null until the core has started. */
-  raft: Raft | null = null;
-  readonly #run: Run;
-  readonly #clock: VirtualClock;
-  readonly #host: NodeHost<StateMachine>;
-  readonly #ended: Promise<void>;
+  protected readonly run: Run;
+  protected readonly clock: VirtualClock;
+  protected readonly ended: Promise<void>;
   #resolveEnded = (): void => undefined;
 
-  constructor(run: Run, options: RaftNodeOptions, disk: VirtualDisk) {
-    const checked = { ...checkNodeOptions(options), keepsDisk: true };
-    const { time, call } = run;
-    const clock = Object.assign(new VirtualClock(time.scheduler), {
+  constructor(run: Run, id: string, disk: VirtualDisk) {
+    const { time } = run;
+    this.id = id;
+    this.disk = disk;
+    this.run = run;
+    this.clock = Object.assign(new VirtualClock(time.scheduler), {
       stopwatch: TEST_STOPWATCH,
       contexts: ASYNC_CONTEXTS,
       date: () => new Date(time.date).toISOString(),
       unixSeconds: () => Math.floor(time.date / 1000),
     });
-    this.id = options.id;
-    this.options = options;
-    this.disk = disk;
-    this.#run = run;
-    this.#clock = clock;
-    this.#host = new NodeHost(
-      checked,
-      { clock, random: run.newRandom(), disk: disk.mount((body) => clock.asNode(body)), transport: this.#transport() },
-      options.stateMachine,
-      (start) => new TracedRaft(start, (record) => clock.isAlive && run.record?.(record)),
-    );
-    this.#ended = new Promise((resolve) => {
+    this.ended = new Promise((resolve) => {
       this.#resolveEnded = resolve;
     });
-    this.node = testNode(createNodeApi(this.#host), { id: this.id, time, call, ended: this.#ended, end: () => this.end() });
   }
 
-  /** A node that has failed by itself still counts as alive, so that waiting for it reports the failure. */
+  /** Its node in each group. */
+  abstract get groups(): readonly Group[];
+  abstract open(): Promise<void>;
+  abstract describe(): string;
+  /** The network has accepted a payload. `message` is null unless it is one of Raft's. */
+  protected abstract sent(message: SentMessage | null, payload: Payload, peer: string): void;
+  /** Settles the pending calls. The ports are dead by now. */
+  protected abstract stop(): void;
+
+  /** A process whose node has failed by itself still counts as alive, so that waiting for it reports the failure. */
   get isAlive(): boolean {
-    return this.#clock.isAlive;
+    return this.clock.isAlive;
   }
 
-  /** The core, while the node is working. */
-  get running(): Raft | null {
-    return this.#host.isUp ? this.raft : null;
+  /** Makes the nodes look at the date again. */
+  wake(): void {
+    for (const { running } of this.groups) running?.driver.schedule();
   }
 
-  open(): Promise<void> {
-    const host = this.#host;
-    const log = logNode(host, writerOf(this.options.logger));
-    host.onEvent = (event) => {
-      if (!this.isAlive) return;
-      log?.log(event);
-      const entry = event.type === "diverged" ? this.raft?.entryAt(event.index) : null;
-      if (event.type === "diverged" && entry != null)
-        this.#run.fail(
-          `a safety check failed: the results at ${event.index} differ between ${event.sides.join(" and ")}, for entry ${describeEntry(entry)}`,
-        );
-      this.#checks().event?.(this.id, event, this.raft);
+  crash(): void {
+    if (!this.isAlive) return;
+    this.disk.powerLoss(this.run.newRandom(), { keepPerMille: 0, torn: false, garbles: false });
+    this.end();
+  }
+
+  end(): void {
+    if (!this.isAlive) return;
+    detached(() => {
+      this.clock.kill();
+      this.disk.kill();
+      this.run.network.crash(firstAddress(this.id));
+      this.stop();
+      this.#resolveEnded();
+    });
+  }
+
+  protected createPorts(): Ports {
+    const { clock } = this;
+    return {
+      clock,
+      random: this.run.newRandom(),
+      disk: this.disk.mount((body) => clock.asNode(body)),
+      transport: this.#transport(),
     };
-    host.onFailure = (reason) =>
-      host.state === "removed" ? this.end() : this.#run.reportError(`the test node ${this.id} has failed: ${reason}`);
-    this.#clock.afterRun = () => {
-      if (!this.isAlive) return;
-      this.#checks().stepped?.(this.id);
-      for (const failure of host.running?.execution?.leader?.failures?.() ?? []) this.#run.reportError(failure);
-    };
+  }
+
+  /** A process that fails to open ends. */
+  protected opening(open: (done: (error: Error | null) => void) => void): Promise<void> {
     return new Promise((resolve, reject) => {
-      void this.#ended.then(() => reject(new Error(`${this.id} was stopped while it was starting`)));
-      host.open((error) => {
-        if (error === null) return resolve(this.#checks().opened?.(this.id, this.raft));
+      void this.ended.then(() => reject(new Error(`${this.id} was stopped while it was starting`)));
+      open((error) => {
+        if (error === null) return resolve();
         reject(error);
         this.end();
       });
     });
   }
 
-  /** Makes the node look at the date again. */
-  wake(): void {
-    this.#host.running?.driver.schedule();
+  /** `where` names the group of a host. */
+  protected checkDivergence(event: NodeEvent, raft: Raft | null | undefined, where = ""): void {
+    const entry = event.type === "diverged" ? raft?.entryAt(event.index) : null;
+    if (event.type === "diverged" && entry != null)
+      this.run.fail(
+        `a safety check failed: ${where}the results at ${event.index} differ between ${event.sides.join(" and ")}, for entry ${describeEntry(entry)}`,
+      );
   }
 
-  crash(): void {
-    if (!this.isAlive) return;
-    this.disk.powerLoss(this.#run.newRandom(), { keepPerMille: 0, torn: false, garbles: false });
-    this.end();
-  }
-
-  end(): void {
-    if (this.isAlive) detached(() => this.#kill());
-  }
-
-  #kill(): void {
-    this.#clock.kill();
-    this.disk.kill();
-    this.#run.network.crash(firstAddress(this.id));
-    // With its ports dead, closing the node settles its pending calls, but never gets to its events and its storage.
-    if (this.#host.state !== "removed") this.#host.close(() => undefined);
-    // A node that was already closing, and transferring its leadership, needs this to stop.
-    this.#host.fail("the node crashed");
-    this.#host.events.close();
-    this.#host.loader.close((message) => process.emitWarning(message, "QuorateWarning"));
-    this.#resolveEnded();
-    if (this.raft !== null && this.#run.failure === null) this.#run.record?.({ type: "stop", node: this.raft.id });
-  }
-
-  describe(): string {
-    if (!this.isAlive) return `${this.id}: down`;
-    const { role, currentTerm, lastLogIndex, commitIndex, lastApplied, failure, warnings } = this.node.status();
-    const progress = `${role} in term ${currentTerm}, lastLogIndex ${lastLogIndex}, commitIndex ${commitIndex}, lastApplied ${lastApplied}`;
-    return `${this.id}: ${[failure === null ? progress : `failed: ${failure}`, ...warnings].join("; ")}`;
-  }
-
-  /** The checks, once they know of this node's core. */
-  #checks(): Run["checks"] {
-    const { checks } = this.#run;
-    if (this.raft === null && this.#host.running !== null) {
-      this.raft = this.#host.running.raft;
-      checks.started?.(this.id, this.raft);
-    }
-    return checks;
+  /** Reports the timers and migrations that have thrown. */
+  protected reportFailures(node: Group | undefined, where = ""): void {
+    for (const failure of node?.running?.execution?.leader?.failures?.() ?? []) this.run.reportError(where + failure);
   }
 
   #transport(): Transport {
-    const inner = this.#run.network.attach(firstAddress(this.id), this.#clock);
+    const inner = this.run.network.attach(firstAddress(this.id), this.clock);
     return {
       ...inner,
       send: (peer, channel, payload) => {
         const decoded = decodePayload(payload.slice());
         const message = decoded.ok && decoded.kind === "message" ? { from: this.id, to: nameAt(peer), ...decoded.message } : null;
         if (!inner.sendNoted(peer, channel, payload, message)) return false;
-        if (message !== null) this.#run.sent(message, this.raft);
+        this.sent(message, decoded, peer);
         return true;
       },
     };
   }
+}
+
+/** With its ports dead, closing a node settles its pending calls, but never gets to its events and its storage. */
+export function stopNode(node: Group): void {
+  if (node.state !== "removed") node.close(() => undefined);
+  // A node that was already closing, and transferring its leadership, needs this to stop.
+  node.fail("the node crashed");
+  node.events.close();
+  node.loader.close((message) => process.emitWarning(message, "QuorateWarning"));
+}
+
+export function describeProgress({
+  role,
+  currentTerm,
+  lastLogIndex,
+  commitIndex,
+  lastApplied,
+  failure,
+  warnings,
+}: NodeStatus): string {
+  const progress = `${role} in term ${currentTerm}, lastLogIndex ${lastLogIndex}, commitIndex ${commitIndex}, lastApplied ${lastApplied}`;
+  return [failure === null ? progress : `failed: ${failure}`, ...warnings].join("; ");
 }

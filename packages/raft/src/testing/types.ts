@@ -29,7 +29,7 @@ export interface RestartOptions<Machine extends StateMachine> {
   readonly nodeOptions?: TestClusterOptions["nodeOptions"];
 }
 
-/** Options of a test cluster's `setNetwork`. Only the messages that `messages` lists are lost or reordered. */
+/** Options of a test cluster's `setNetwork`. Only Raft's own messages are lost or reordered. */
 export interface NetworkOptions {
   /** The probability that a message is lost, from 0 to 1. Default 0. */
   readonly loss?: number | undefined;
@@ -52,7 +52,7 @@ export interface TestNode<Machine extends StateMachine = StateMachine> extends R
   readonly id: string;
 }
 
-/** A test cluster's node, or its ID. */
+/** A test cluster's node or host, or its ID. */
 export type NodeOrId = string | { readonly id: string };
 
 /** A message, with the IDs of its sender and its recipient. */
@@ -63,30 +63,12 @@ export type SentMessage<Type extends MessageType = MessageType> = Extract<Messag
   readonly lost?: true;
 };
 
-/** Real nodes on a simulated network, disks and clock. Virtual time passes while a call to the cluster or a node is pending. */
-export interface TestCluster<Machine extends StateMachine> {
-  /** The nodes that have not crashed, and have not been closed or removed. */
-  readonly nodes: readonly TestNode<Machine>[];
+/** The time, the faults and the waits that `createTestCluster` and `createTestHosts` have in common. */
+export interface TestControls {
   /** The virtual time, in milliseconds since 1970. A versioned machine reads it with `Date.now()` and `new Date()`. */
   readonly now: number;
   /**
-   * Returns the most recently started instance of the node with this ID.
-   *
-   * ```ts
-   * const { role, currentTerm } = cluster.node("a").status();
-   * ```
-   */
-  node<Current extends StateMachine = Machine>(id: string): TestNode<Current>;
-  /**
-   * Waits for a leader that can exchange messages with a majority, and has committed an entry in its term.
-   *
-   * ```ts
-   * await counter.client(await cluster.leader()).add(1);
-   * ```
-   */
-  leader<Current extends StateMachine = Machine>(options?: WaitOptions): Promise<TestNode<Current>>;
-  /**
-   * Waits until there is a leader, every running member that it can exchange messages with has applied its whole log, and
+   * Waits until each group has a leader, every running member that it can exchange messages with has applied its whole log, and
    * no event handler is running. Takes at least 200 ms of virtual time, and does not wait for later timers or retries.
    *
    * ```ts
@@ -121,7 +103,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   skip(ms: number): Promise<void>;
   /**
-   * Simulates a power failure. The node loses its unsynced writes, and its pending calls reject with the code `closed`.
+   * Simulates a power failure. The node or host loses its unsynced writes, and its pending calls reject with the code `closed`.
    *
    * ```ts
    * cluster.crash(await cluster.leader());
@@ -129,28 +111,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   crash(node: NodeOrId): void;
   /**
-   * Restarts a node from its disk, optionally with a new state machine or other options. A running node is first closed gracefully.
-   *
-   * ```ts
-   * const node = await cluster.restart("a");
-   * await cluster.restart("b", { nodeOptions: { snapshotLogEntries: 10 } });
-   * ```
-   */
-  restart<Next extends StateMachine = Machine>(
-    node: NodeOrId,
-    change?: ((id: string) => Next) | RestartOptions<Next>,
-  ): Promise<TestNode<Next>>;
-  /**
-   * Starts a node with the next free ID and an empty disk, and resolves once it is a voter. By default, it runs the state machine
-   * that the cluster was created with. To remove a node, use the leader's `membership`.
-   *
-   * ```ts
-   * const d = await cluster.add();
-   * ```
-   */
-  add<Next extends StateMachine = Machine>(stateMachine?: (id: string) => Next): Promise<TestNode<Next>>;
-  /**
-   * Isolates each list of nodes from all other nodes, and replaces any earlier partition. As with TCP, a message that is held
+   * Isolates each list of nodes or hosts from all others, and replaces any earlier partition. As with TCP, a message that is held
    * back may still arrive if the partition heals within two seconds.
    *
    * ```ts
@@ -159,7 +120,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   partition(...sides: readonly (readonly NodeOrId[])[]): void;
   /**
-   * Blocks the messages from one node to another, until `heal`. The other direction stays open, but as with TCP, it cannot reconnect.
+   * Blocks the messages from one node or host to another, until `heal`. The other direction stays open, but as with TCP, it cannot reconnect.
    *
    * ```ts
    * cluster.cut("a", "b");
@@ -182,6 +143,58 @@ export interface TestCluster<Machine extends StateMachine> {
    * ```
    */
   heal(): void;
+  /**
+   * Waits for the members to compare their final results, and then stops them. Rejects if a safety check has failed at any time.
+   *
+   * ```ts
+   * await cluster.close();
+   * ```
+   */
+  close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** Real nodes on a simulated network, disks and clock. Virtual time passes while a call to the cluster or a node is pending. */
+export interface TestCluster<Machine extends StateMachine> extends TestControls {
+  /** The nodes that have not crashed, and have not been closed or removed. */
+  readonly nodes: readonly TestNode<Machine>[];
+  /**
+   * Returns the most recently started instance of the node with this ID.
+   *
+   * ```ts
+   * const { role, currentTerm } = cluster.node("a").status();
+   * ```
+   */
+  node<Current extends StateMachine = Machine>(id: string): TestNode<Current>;
+  /**
+   * Waits for a leader that can exchange messages with a majority, and has committed an entry in its term.
+   *
+   * ```ts
+   * await counter.client(await cluster.leader()).add(1);
+   * ```
+   */
+  leader<Current extends StateMachine = Machine>(options?: WaitOptions): Promise<TestNode<Current>>;
+  /**
+   * Restarts a node from its disk, optionally with a new state machine or other options. A running node is first closed gracefully.
+   *
+   * ```ts
+   * const node = await cluster.restart("a");
+   * await cluster.restart("b", { nodeOptions: { snapshotLogEntries: 10 } });
+   * ```
+   */
+  restart<Next extends StateMachine = Machine>(
+    node: NodeOrId,
+    change?: ((id: string) => Next) | RestartOptions<Next>,
+  ): Promise<TestNode<Next>>;
+  /**
+   * Starts a node with the next free ID and an empty disk, and resolves once it is a voter. By default, it runs the state machine
+   * that the cluster was created with. To remove a node, use the leader's `membership`.
+   *
+   * ```ts
+   * const d = await cluster.add();
+   * ```
+   */
+  add<Next extends StateMachine = Machine>(stateMachine?: (id: string) => Next): Promise<TestNode<Next>>;
   /**
    * Returns a copy of a running node's log, including uncommitted entries, but not those that a snapshot has replaced.
    *
@@ -214,13 +227,4 @@ export interface TestCluster<Machine extends StateMachine> {
    * ```
    */
   trace(): string;
-  /**
-   * Waits for the members to compare their final results, and then stops them. Rejects if a safety check has failed at any time.
-   *
-   * ```ts
-   * await cluster.close();
-   * ```
-   */
-  close(): Promise<void>;
-  [Symbol.asyncDispose](): Promise<void>;
 }

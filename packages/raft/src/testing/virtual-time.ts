@@ -4,9 +4,10 @@
  * 1. Time passes only while a call or a subscription is pending.
  * 2. Each step gets a turn of the event loop. Everything that a step resolves has therefore run before the next step, so the order
  *    of events does not depend on real time.
- * 3. If only subscriptions are pending, or an event handler is running, time passes no faster than real time. The test may be
+ * 3. Unless the test itself and every running event handler wait for a call, time passes no faster than real time. They may be
  *    waiting for real I/O then, and must not find that hours have gone by.
  */
+import { AsyncLocalStorage } from "node:async_hooks";
 import { performance } from "node:perf_hooks";
 import timers from "node:timers";
 import type { Activity, Timing } from "../machine/api/timing.js";
@@ -25,6 +26,9 @@ const STALL_MS = 2000;
 /** Even a local read takes this long, or a loop that polls with it would never see a change. */
 export const MIN_CALL_MS = 1;
 
+/** Identifies the event handler that makes a call. */
+const currentHandler = new AsyncLocalStorage<unknown>();
+
 export class VirtualTime implements Timing {
   readonly scheduler = new Scheduler();
   /** The date at time 0, in milliseconds since 1970. */
@@ -39,7 +43,8 @@ export class VirtualTime implements Timing {
   #stall: NodeJS.Timeout | undefined;
   readonly #random: SeededRandom;
   readonly #failed: (error: Error) => void;
-  readonly #pending: Record<Activity, Set<unknown>> = { call: new Set(), subscription: new Set(), handler: new Set() };
+  /** Each activity, with the handler that has begun it. */
+  readonly #pending: Record<Activity, Map<unknown, unknown>> = { call: new Map(), subscription: new Map(), handler: new Map() };
   readonly #afterStep: (() => void)[] = [];
   #isRunning = false;
 
@@ -90,20 +95,32 @@ export class VirtualTime implements Timing {
       if (activity === "call" && this.scheduler.now() - start > MIN_CALL_MS * 1000) this.#calledAt = this.now();
     };
     this.#pause?.ref();
-    this.#pending[activity].add(end);
+    this.#pending[activity].set(end, currentHandler.getStore());
     if (!this.#isRunning) void detached(() => this.#run());
     return end;
   }
 
+  asHandler<Result>(activity: unknown, body: () => Result): Result {
+    return currentHandler.run(activity, body);
+  }
+
+  /** Rule 3. */
+  get #isPaced(): boolean {
+    const { call, handler } = this.#pending;
+    if (handler.size === 0) return call.size === 0;
+    const callers = new Set(call.values());
+    return [...handler.keys()].some((each) => !callers.delete(each)) || callers.size === 0;
+  }
+
   async #run(): Promise<void> {
-    const { call, subscription, handler } = this.#pending;
+    const { call, subscription } = this.#pending;
     this.#isRunning = true;
     clearRealTimer(this.#stall);
     // How far time may pass under rule 3.
     let horizon = this.scheduler.now();
     for (await realTurn(); call.size + subscription.size > 0; await realTurn()) {
       const next = this.scheduler.nextAt;
-      const isPaced = call.size === 0 || handler.size > 0;
+      const isPaced = this.#isPaced;
       if (next === null || (isPaced && next > horizon)) {
         const start = realNow();
         await new Promise((resolve) => {

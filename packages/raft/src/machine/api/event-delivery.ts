@@ -227,8 +227,7 @@ export class EventDelivery implements EventHandling {
       const handler = this.#handlers.get(name);
       if (handler === undefined) throw new Error(`this member has no handler for the event ${shown(name)}`);
       const { payload } = pendingEvent(this.#codec, event);
-      // Without a scope for each handler, the next one would see what this one sets with `enterWith`.
-      await this.#withTimeout(term.ended.signal, (signal) => detached(() => handler(payload, { key, attempt, signal })));
+      await this.#withTimeout(term.ended.signal, (signal) => handler(payload, { key, attempt, signal }));
     } catch (error) {
       if (term.ended.signal.aborted) return false;
       this.#retry(term, delivery);
@@ -258,7 +257,8 @@ export class EventDelivery implements EventHandling {
       clearTimer = this.#timing.setTimer(timeoutMs, timeOut, { ref: false });
     });
     try {
-      await Promise.race([timedOut, body(controller.signal)]);
+      // Without a scope for each handler, the next one would see what this one sets with `enterWith`.
+      await Promise.race([timedOut, detached(() => this.#timing.asHandler(finished, () => body(controller.signal)))]);
     } finally {
       finished();
       clearTimer();

@@ -15,6 +15,8 @@ export interface Timing {
   setTimer(ms: number, callback: () => void, options?: { readonly ref: boolean }): () => void;
   /** Returns a function that ends the activity, and may be called more than once. */
   begin(activity: Activity): () => void;
+  /** Runs an event handler, so that its calls can be attributed to it. `activity` is the result of its `begin`. */
+  asHandler<Result>(activity: unknown, body: () => Result): Result;
 }
 
 const REAL: Timing = {
@@ -28,6 +30,7 @@ const REAL: Timing = {
     return () => clearTimeout(timer);
   },
   begin: () => () => undefined,
+  asHandler: (_activity, body) => body(),
 };
 
 /** The key under which a test cluster's node has its `Background`. */

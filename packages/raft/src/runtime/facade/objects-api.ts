@@ -32,8 +32,8 @@ interface Parts<Machine extends StateMachine> {
   readonly onReplica: (hook: (node: RaftNode, name: string) => unknown, kind: string) => () => Promise<void>;
 }
 
-export function objectsApi<Machine extends StateMachine>(parts: Parts<Machine>): object {
-  const kinds = Array.from(parts.host.kinds, ([kind, hooks]) => [kind, hooks.bind(portOf(parts, kind) as never)] as const);
+export function objectsApi<Machine extends StateMachine>(parts: Parts<Machine>, wrap: (port: KindPort) => KindPort): object {
+  const kinds = Array.from(parts.host.kinds, ([kind, hooks]) => [kind, hooks.bind(wrap(portOf(parts, kind)) as never)] as const);
   return Object.freeze(Object.fromEntries(kinds));
 }
 

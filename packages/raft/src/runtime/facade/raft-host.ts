@@ -30,7 +30,7 @@ import { contextsOf, type Disk, type Ports } from "../ports.js";
 import { runTask, type Task } from "../task.js";
 import { membershipApi } from "./membership-api.js";
 import { createNodeApi, nodeApiWith } from "./node-api.js";
-import { objectsApi } from "./objects-api.js";
+import { type KindPort, objectsApi } from "./objects-api.js";
 import { guardedChanges, type RetireOptions, retirementApi } from "./placement-api.js";
 import { promised, rejecting } from "./promised.js";
 import { ReplicaHook } from "./replica-hook.js";
@@ -297,6 +297,10 @@ export function createGroupHost<Machine extends StateMachine>(
   holdWeakly?: HoldWeakly,
   newRaft?: GroupHostOptions<Machine>["newRaft"],
 ): GroupHost<Machine> {
+  return new GroupHost<Machine>({ ...checkHostOptions(options), holdWeakly, newRaft }, makePorts());
+}
+
+export function checkHostOptions<Machine extends StateMachine>(options: RaftHostOptions<Machine>): GroupHostOptions<Machine> {
   checkOptionNames("openRaftHost", options, HOST_OPTION_NAMES, NEEDED);
   const kinds = readKinds(options.objects);
   if (kinds.size === 0 || options.stateMachine != null) checkFactory(options.stateMachine);
@@ -319,21 +323,24 @@ export function createGroupHost<Machine extends StateMachine>(
     throw invalid(`maxGroups is ${shown(maxGroups)}: it must be a whole number from 1 to ${MAX_GROUPS} (default 2000)`);
   // The suffix changes the cluster ID, so that a host and a standalone node never join the same cluster.
   const token = `${node.clusterToken}\u0000groups`;
-  return new GroupHost<Machine>(
-    {
-      node: { ...node, clusterToken: token },
-      newMachine: stateMachine ?? undefined,
-      kinds,
-      idleHeartbeatMicros: idleHeartbeatMs * 1000,
-      maxGroups,
-      holdWeakly,
-      newRaft,
-      placement,
-      balanceLeaders: readOption("balanceLeaders", BOOLEAN, balanceLeaders ?? placement !== null),
-    },
-    makePorts(),
-  );
+  return {
+    node: { ...node, clusterToken: token },
+    newMachine: stateMachine ?? undefined,
+    kinds,
+    idleHeartbeatMicros: idleHeartbeatMs * 1000,
+    maxGroups,
+    placement,
+    balanceLeaders: readOption("balanceLeaders", BOOLEAN, balanceLeaders ?? placement !== null),
+  };
 }
+
+/** Lets `createTestHosts` adapt the parts of the API that the host also uses itself. */
+export interface ApiWrappers {
+  node<Machine extends StateMachine>(node: RaftNode<Machine>): RaftNode<Machine>;
+  kind(port: KindPort): KindPort;
+}
+
+const UNWRAPPED: ApiWrappers = { node: (node) => node, kind: (port) => port };
 
 /**
  * Wraps a `GroupHost` in the promise-based `RaftHost` interface. `locate` finds a backup file, and `onMistake` also
@@ -343,6 +350,7 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
   host: GroupHost<Machine>,
   locate?: (file: string) => { readonly disk: Disk; readonly name: string },
   onMistake?: (message: string) => void,
+  wrappers = UNWRAPPED,
 ): RaftHost<Machine, Kinds> {
   const root = createNodeApi(host.root);
   const { detached } = contextsOf(host.root.clock);
@@ -357,7 +365,7 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
   };
 
   const apiOf = ({ node }: Pick<HostedGroup<Machine>, "node">): RaftNode<Machine> => {
-    const api = nodes.get(node) ?? nodeApiWith(node, guardedChanges(host.placer, node));
+    const api = nodes.get(node) ?? wrappers.node(nodeApiWith(node, guardedChanges(host.placer, node)));
     nodes.set(node, api);
     return api;
   };
@@ -431,7 +439,7 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
     route: (name) => createRoute(host, readOption("the name", STRING, name)),
     locate: (name, options) => locateGroup(host, name, options),
     onReplica: (hook) => onReplica(hook),
-    objects: objectsApi({ host, group, onReplica }) as HostObjects<Kinds>,
+    objects: objectsApi({ host, group, onReplica }, (port) => wrappers.kind(port)) as HostObjects<Kinds>,
     readiness,
     membership: membershipApi(host.root, host.changeHosts),
     status: () => ({ host: root.status(), groups: describeGroups(host, closing !== null), placement: host.placer.status() }),

@@ -1,4 +1,4 @@
-/** A cluster of processes with many groups, in a virtual world that checks every step of every group (group-checks.ts). */
+/** A cluster of processes with many groups, in a virtual world that checks every step of every group (src/sim/checks/group-checks.ts). */
 import type { Index } from "../../../src/core/index.js";
 import type { RaftHostOptions } from "../../../src/runtime/facade/raft-host.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
@@ -13,11 +13,11 @@ import {
 } from "../../../src/runtime/index.js";
 import type { ProcessResources } from "../../../src/runtime/process/process-resources.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
+import { HostChecks } from "../../../src/sim/checks/host-checks.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import type { WatchedTransport } from "../../../src/sim/ports/virtual-network.js";
 import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "../virtual-world.js";
-import { HostChecks } from "./host-checks.js";
-import { LimitedClock } from "./limited-clock.js";
+import { COST, LimitedClock } from "./limited-clock.js";
 
 /** Records every command in order, with its log position. */
 export class Ledger implements StateMachine {
@@ -108,8 +108,15 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
     };
     const ports = this.boot(at, this.seed * 1000);
     this.#watch(at, ports.transport);
-    if (at.clock instanceof LimitedClock) at.clock.meter(ports.transport);
-    const host = this.#checks.createHost(at, options, ports, (record, event) => this.#settings.happened?.(name, record, event));
+    const limited = at.clock instanceof LimitedClock ? at.clock : null;
+    limited?.meter(ports.transport);
+    const host = this.#checks.createHost(at, options, ports, {
+      happened: (record, event) => {
+        limited?.charge(COST.event);
+        this.#settings.happened?.(name, record, event);
+      },
+      stepped: (_group, { persist }) => limited?.charge(COST.turn + (persist === null ? 0 : COST.persist)),
+    });
     Object.assign(at, { host, opened: false, refusal: null });
     this.listen(host.root, (event) => at.events.push(event));
     host.open((error) => {

@@ -8,9 +8,9 @@ import { openClientSession } from "../../../src/runtime/group/sessions/client-se
 import type { GroupHost } from "../../../src/runtime/host/group-host.js";
 import { type NodeEvent, NodeHost, type RaftError, type RaftNodeOptions, type StateMachine } from "../../../src/runtime/index.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
+import { HostChecks } from "../../../src/sim/checks/host-checks.js";
 import type { LinkCapacity } from "../../../src/sim/ports/virtual-links.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
-import { HostChecks } from "../../runtime/host/host-checks.js";
 import { type VirtualProcess, VirtualWorld } from "../../runtime/virtual-world.js";
 
 accelerateCrc32c(createSimdFolder);
@@ -159,7 +159,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
       process.host = new NodeHost(checkNodeOptions(options), ports, options.stateMachine);
       process.host.onEvent = (event) => this.events.push(event);
     } else {
-      process.host = this.#checks.createHost(process, options, ports, (_group, event) => this.events.push(event));
+      process.host = this.#checks.createHost(process, options, ports, { happened: (_group, event) => this.events.push(event) });
     }
     process.host.open(() => undefined);
   }

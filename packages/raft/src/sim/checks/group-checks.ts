@@ -1,14 +1,13 @@
 /** Puts one group of a simulated host under the checks of a single group: Raft's rules, the reference model and persistent state. */
-import type { Configuration, MemberId, Message, Output, Raft, RaftStart } from "../../../src/core/index.js";
-import { standInFor } from "../../../src/runtime/host/list/stand-in.js";
-import type { NodeEvent } from "../../../src/runtime/index.js";
-import { PersistentStateChecker } from "../../../src/sim/checks/persistent-state-checker.js";
-import { RaftRules } from "../../../src/sim/checks/raft-rules.js";
-import { ruleObserver } from "../../../src/sim/checks/step-checks.js";
-import type { Observer } from "../../../src/sim/cluster.js";
-import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
-import { Reference, TracedRaft, type TraceRecord } from "../../../src/sim/reference/index.js";
-import { COST, LimitedClock } from "./limited-clock.js";
+import type { Configuration, MemberId, Message, Output, Raft, RaftStart } from "../../core/index.js";
+import { standInFor } from "../../runtime/host/list/stand-in.js";
+import type { NodeEvent } from "../../runtime/index.js";
+import type { Observer } from "../cluster.js";
+import type { VirtualClock } from "../ports/virtual-clock.js";
+import { Reference, TracedRaft, type TraceRecord } from "../reference/index.js";
+import { PersistentStateChecker } from "./persistent-state-checker.js";
+import { RaftRules } from "./raft-rules.js";
+import { ruleObserver } from "./step-checks.js";
 
 export class GroupChecks {
   readonly #complain: (text: string) => never;
@@ -27,7 +26,13 @@ export class GroupChecks {
   }
 
   /** Creates the group's next core on a host. A test may still call the core of a dead process, which affects nobody. */
-  newRaft(host: string, clock: VirtualClock, start: RaftStart, founding: Configuration | null): Raft {
+  newRaft(
+    host: string,
+    clock: VirtualClock,
+    start: RaftStart,
+    founding: Configuration | null,
+    stepped: (output: Output) => void,
+  ): Raft {
     const previous = this.#cores.get(host);
     if (previous !== undefined) {
       // A host with an empty disk is another member, which has promised nothing.
@@ -36,8 +41,8 @@ export class GroupChecks {
       if (isWiped) this.#observer.wiped?.(host);
     }
     const raft = new SteppedRaft(start, (record) => clock.isAlive && this.#record(record));
-    raft.onStep = ({ persist }) => {
-      if (clock instanceof LimitedClock) clock.charge(COST.turn + (persist === null ? 0 : COST.persist));
+    raft.onStep = (output) => {
+      stepped(output);
       if (clock.isAlive) this.#observer.stepped?.(host);
     };
     if (previous === undefined && isRestorer(raft.id, founding)) this.#restorer = raft.id;

@@ -1,13 +1,20 @@
 /** Connects simulated hosts to the checks of their groups. Every world that runs hosts creates them here. */
-import type { Raft, RaftStart } from "../../../src/core/index.js";
-import { createGroupHost, type RaftHostOptions } from "../../../src/runtime/facade/raft-host.js";
-import type { GroupHost } from "../../../src/runtime/host/group-host.js";
-import type { Ports, StateMachine } from "../../../src/runtime/index.js";
-import { GROUP } from "../../../src/runtime/log/group-log.js";
-import type { decodePayload } from "../../../src/runtime/wire/payload.js";
-import type { VirtualProcess } from "../virtual-world.js";
+import type { Output, Raft, RaftStart } from "../../core/index.js";
+import { createGroupHost, type RaftHostOptions } from "../../runtime/facade/raft-host.js";
+import type { GroupHost } from "../../runtime/host/group-host.js";
+import type { GroupRecord } from "../../runtime/host/lifecycle/group-files.js";
+import type { NodeEvent, Ports, StateMachine } from "../../runtime/index.js";
+import { GROUP } from "../../runtime/log/group-log.js";
+import type { Payload } from "../../runtime/wire/payload.js";
+import type { VirtualClock } from "../ports/virtual-clock.js";
 import { GroupChecks } from "./group-checks.js";
-import { COST, LimitedClock } from "./limited-clock.js";
+
+export interface HostListeners {
+  /** Takes the place of the host's `onGroupEvent`. */
+  readonly happened: (record: GroupRecord, event: NodeEvent) => void;
+  /** A group's core has produced an output. */
+  readonly stepped?: (group: number, output: Output) => void;
+}
 
 export class HostChecks {
   readonly #complain: (text: string) => never;
@@ -20,21 +27,20 @@ export class HostChecks {
     this.#complain = complain;
   }
 
-  /** Creates the host of a process that has just booted. `happened` takes the place of its `onGroupEvent`. */
+  /** Creates the host of a process that has just booted. */
   createHost<Machine extends StateMachine>(
-    { name, address, clock }: VirtualProcess,
+    { name, address, clock }: { readonly name: string; readonly address: string; readonly clock: VirtualClock },
     options: RaftHostOptions<Machine>,
     ports: Ports,
-    happened: NonNullable<GroupHost<Machine>["onGroupEvent"]>,
+    { happened, stepped }: HostListeners,
   ): GroupHost<Machine> {
     this.#names.set(address, name);
     const newRaft = (group: number, start: RaftStart): Raft =>
-      this.#of(group).newRaft(name, clock, start, host.nodeOf(group)?.founding ?? null);
+      this.#of(group).newRaft(name, clock, start, host.nodeOf(group)?.founding ?? null, (output) => stepped?.(group, output));
     const host = createGroupHost(options, () => ports, undefined, newRaft);
     host.onGroupEvent = (record, event) => {
-      if (clock.isAlive) this.#groups.get(record.group)?.event(name, event);
-      if (clock instanceof LimitedClock) clock.charge(COST.event);
       happened(record, event);
+      if (clock.isAlive) this.#groups.get(record.group)?.event(name, event);
     };
     host.root.onEvent = (event) => {
       if (clock.isAlive) this.#groups.get(GROUP)?.event(name, event);
@@ -43,7 +49,7 @@ export class HostChecks {
   }
 
   /** A host has handed a payload to the network. `peer` is a name or an address. */
-  sent(name: string, peer: string, payload: ReturnType<typeof decodePayload>): void {
+  sent(name: string, peer: string, payload: Payload): void {
     if (payload.ok && payload.kind === "message")
       this.#of(payload.group).sent(name, this.#names.get(peer) ?? peer, payload.message);
   }
