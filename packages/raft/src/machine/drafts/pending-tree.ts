@@ -44,12 +44,14 @@ export class Pending extends KeyedList<PendingMember> {
   size: number | null = null;
   /** How many elements have been shifted off an array. */
   offset = 0;
+  readonly #createdAt: number;
   /** The offset before each entry that shifts. */
   #shifts: { readonly tick: number; readonly offset: number }[] | null = null;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, tick: number) {
     super();
     this.clock = clock;
+    this.#createdAt = tick;
   }
 
   /** Whether the container's own members differ from the stored ones. */
@@ -79,7 +81,7 @@ export class Pending extends KeyedList<PendingMember> {
 
   sweep(): void {
     const { applied } = this.clock;
-    this.retain((member) => sweep(member, applied));
+    if (this.#createdAt <= applied) this.retain((member) => sweep(member, applied));
   }
 }
 
@@ -123,6 +125,7 @@ export class PendingTree implements Clock {
       else if (Array.isArray(container)) container = container[Number(path[depth]) + parent.unappliedShift() + headOf(container)];
       else container = container instanceof Map ? container.get(key) : (container as Record<string, unknown>)[key as string];
       if (!isObject(container)) invariant(false, "an unapplied change has a container", `at a depth of ${path.length}`);
+      container = unguarded(container);
     }
     const pending = this.#enter(holder);
     pending.editedAt = this.tick;
@@ -150,7 +153,7 @@ export class PendingTree implements Clock {
   }
 
   #enter(holder: PendingMember): Pending {
-    if (holder.inside === null || holder.inside.changedAt <= this.applied) holder.inside = new Pending(this);
+    if (holder.inside === null || holder.inside.changedAt <= this.applied) holder.inside = new Pending(this, this.tick);
     holder.inside.changedAt = this.tick;
     return holder.inside;
   }

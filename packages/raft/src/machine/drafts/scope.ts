@@ -5,7 +5,7 @@ import { emptyLike } from "../values/capture.js";
 import { type Change, NONE } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes, copyLeaf, isSameLeaf } from "../values/leaves.js";
-import { mapsOfImmutables } from "../values/read-only.js";
+import { mapsOfImmutables, unguarded } from "../values/read-only.js";
 import { put } from "../values/state-tree.js";
 import { entriesOf, keysOf, kindOf, type Meter, pathTo } from "../values/values.js";
 import { saveBuiltIns } from "./built-ins.js";
@@ -80,7 +80,7 @@ export class DraftScope implements ViewScope {
     this.#watchedKeys = options.watchedKeys;
     this.#copied = copied;
     this.#copies = copied === null ? null : new Map();
-    this.root = root;
+    this.root = unguarded(root);
   }
 
   /** Created on first use, because making a real copy can exceed the time limit. */
@@ -94,12 +94,13 @@ export class DraftScope implements ViewScope {
     return this.#placements;
   }
 
-  view(base: object, parent: Draft | null, key: unknown): object {
-    const real = this.purpose === "query" ? this.#withoutDraft(base, parent, key) : undefined;
+  view(stored: object, parent: Draft | null, key: unknown): object {
+    const real = this.purpose === "query" ? this.#withoutDraft(stored, parent, key) : undefined;
     if (real !== undefined) {
       this.#latestReal = real;
       return real;
     }
+    const base = unguarded(stored);
     if (this.#copies === null || !(this.#copied?.has(base) === true || this.#copies.has(parent?.view)))
       return proxyOf(base, this, parent, key);
     this.exposeBuiltIns();

@@ -5,8 +5,7 @@ import { headOf, LONG_ARRAY, rearrange, removeHead } from "./arrays.js";
 import { Capture, type SliceListener } from "./capture.js";
 import type { Change } from "./change.js";
 import { guarded, MAX_FROZEN_KEYS, makeReadOnly, mapsOfImmutables, unguarded, writableLeaf } from "./read-only.js";
-import type { Member } from "./round-trip.js";
-import { type Kind, kindOfCopy, lookUp, setOwn, shallowCopy, withLength } from "./values.js";
+import { type Kind, kindOfCopy, lookUp, setOwn, shallowCopy } from "./values.js";
 
 /** A member that serves no reads would otherwise freeze everything that has changed since its last snapshot in one step. */
 const MAX_THAWED = 16_384;
@@ -69,7 +68,7 @@ export class StateTree {
 
   /** The root for a draft, which needs no protection. */
   get draftBase(): object {
-    return this.#top.root;
+    return unguarded(this.#top.root);
   }
 
   /**
@@ -81,25 +80,32 @@ export class StateTree {
     this.revision += 1;
     if (this.#mustKeepArrays) this.#freezeAll();
     if (this.#thawed.size >= MAX_THAWED) this.#freezeShort();
-    const containers = withLength<object>(path.length + 1);
+    /** The maps along the path. Each holds something mutable if a container below it is not going to be frozen. */
+    let maps: object[] | null = null;
+    // Every operation on the proxy of a guarded container is slow, so `target` is the container without it.
     let container: object = this.#top;
+    let target = container;
     let kind: Kind = "object";
     for (let depth = 0; depth <= path.length; depth += 1) {
       const given = depth === 0 ? "root" : path[depth - 1];
-      const key = kind === "array" ? storedIndex(container, given) : given;
-      const member = kind === "array" ? (container as unknown[])[key as number] : lookUp(kind, container, key);
-      const memberKind = kindOfCopy(member);
-      if (memberKind === null) throw new DecodeError("has a change whose path leads to no container");
-      kind = memberKind;
-      if (kind === "map" || kind === "set" || Object.isExtensible(member)) container = member as object;
-      else {
+      const key = kind === "array" ? storedIndex(target, given) : given;
+      const member = kind === "array" ? (target as unknown[])[key as number] : lookUp(kind, target, key);
+      const parent = container;
+      container = member as object;
+      target = unguarded(container);
+      const found = kindOfCopy(target);
+      if (found === null) throw new DecodeError("has a change whose path leads to no container");
+      kind = found;
+      if (kind === "map") maps = maps === null ? [target] : [...maps, target];
+      else if (kind !== "set" && !Object.isExtensible(target)) {
         const newKeys = depth < path.length ? 0 : isLarge ? Number.POSITIVE_INFINITY : members.length;
-        container = this.#thaw(container, key, member as object, newKeys);
+        container = this.#thaw(parent, key, target, newKeys);
+        target = unguarded(container);
       }
-      containers[depth] = container;
+      if (maps !== null && (target !== container || (kind === "array" && isLongArray(target)))) maps = noteMutable(maps);
     }
-    check?.(kind, container, change);
-    const target = this.#open(container);
+    check?.(kind, target, change);
+    this.#preserve(container);
     if (kind === "array") {
       rearrange(target as unknown[], change, this.isReadOnly);
       const head = headOf(target);
@@ -109,7 +115,10 @@ export class StateTree {
       if (kind === "object") for (const member of members) setOwn(target, member[0] as string, member[1]);
       else for (const member of members) put(target, member[0], member[1]);
     }
-    if (this.isReadOnly) protect(containers, members);
+    if (!this.isReadOnly) return;
+    let holdsMutable = maps !== null && kind === "array" && isLongArray(target);
+    for (const member of members) if (!makeReadOnly(member[1])) holdsMutable = true;
+    if (holdsMutable && maps !== null) noteMutable(maps);
   }
 
   /** Captures the current state, in constant time. Call `release` when the capture is no longer needed. */
@@ -125,19 +134,19 @@ export class StateTree {
     let copy: object = Array.isArray(container) ? Array.from(container) : shallowCopy(container);
     if (!Array.isArray(copy) && Object.keys(copy).length + newKeys > MAX_FROZEN_KEYS) copy = guarded(copy);
     else this.#thawed.add(copy);
-    put(parent === this.#top ? parent : this.#open(parent), key, copy);
+    if (parent !== this.#top) this.#preserve(parent);
+    put(unguarded(parent), key, copy);
     return copy;
   }
 
-  /** Prepares a container for a change in place, and returns the object to write to. */
-  #open(container: object): object {
+  /** Prepares a container for a change in place. */
+  #preserve(container: object): void {
     if (this.#captures.size > 0 && !this.#thawed.has(container) && !this.#longArrays.has(container))
       for (const reference of this.#captures) {
         const capture = reference.deref();
         if (capture === undefined) this.#captures.delete(reference);
         else capture.preserve(container);
       }
-    return unguarded(container);
   }
 }
 
@@ -145,15 +154,9 @@ function isLongArray(container: object): boolean {
   return Array.isArray(container) && (container.length >= LONG_ARRAY || headOf(container) > 0);
 }
 
-/** Makes new members read-only, and notes which of the containers that lead to them now hold something mutable. */
-function protect(containers: readonly object[], members: readonly Member[]): void {
-  let holdsMutable = false;
-  for (const member of members) if (!makeReadOnly(member[1])) holdsMutable = true;
-  for (let index = containers.length - 1; index >= 0; index -= 1) {
-    const container = containers[index] as object;
-    if (holdsMutable) mapsOfImmutables.delete(container);
-    holdsMutable ||= index > 0 && (isLongArray(container) || unguarded(container) !== container);
-  }
+function noteMutable(maps: readonly object[]): null {
+  for (const map of maps) mapsOfImmutables.delete(map);
+  return null;
 }
 
 /** A key that is not an index finds nothing, not even a slot of the head. */
