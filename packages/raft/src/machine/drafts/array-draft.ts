@@ -103,7 +103,8 @@ export class ArrayDraft extends Draft {
     if (typeof slot !== "number") return slot?.value;
     const value = this.#original.at(slot);
     if (!isObject(value)) return value;
-    if (this.hasView(value)) return this.child(value, slot);
+    const view = this.child(value, slot);
+    if (view !== undefined) return view;
     const copy = copyLeaf(this.scope.codec, value);
     this.markChanged();
     this.#put(index, { value: copy, from: slot });
@@ -133,7 +134,7 @@ export class ArrayDraft extends Draft {
     for (let index = 0; index < this.length; index += 1) if (this.#slotAt(index) !== undefined) yield String(index);
   }
 
-  override unchangedKeys(): string[] {
+  override properties(): string[] {
     return [...this.keys()] as string[];
   }
 
@@ -216,7 +217,7 @@ export class ArrayDraft extends Draft {
     if (typeof slot !== "number") return slot?.value;
     const value = this.#original.at(slot);
     if (!isObject(value)) return value;
-    return this.hasView(value) ? this.child(value, slot) : copyLeaf(this.scope.codec, value);
+    return this.child(value, slot) ?? copyLeaf(this.scope.codec, value);
   }
 
   override pendingIn(key: unknown): Pending | null {

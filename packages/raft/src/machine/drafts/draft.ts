@@ -11,12 +11,13 @@ import { localized } from "../values/realms.js";
 import { checkedMembers, isPrimitiveMember, type Member } from "../values/round-trip.js";
 import {
   ABSENT,
+  appended,
   checkShape,
   haveOneType,
   isObject,
   type Kind,
   keysIn,
-  kindOf,
+  kindOfContainer,
   type Meter,
   memberOf,
   pathTo,
@@ -44,8 +45,11 @@ export interface Scope {
   readonly meter: Meter | undefined;
   /** Whether a running query gets immutable values without proxies. */
   readonly sharesFrozen: boolean;
-  /** Creates what the function sees instead of an object in the state. It is the object itself if that is immutable. */
-  view(base: object, parent: Draft | null, key: unknown): object;
+  /**
+   * Creates what the function sees instead of an object in the state. It is the object itself if that is immutable, and undefined for a
+   * leaf in a command. A query changes nothing, so its copies of leaves can be kept like the views of containers.
+   */
+  view(base: object, parent: Draft | null, key: unknown): object | undefined;
   /** Called with each view that the function receives. */
   handOut(view: object): object;
   draftOf(view: unknown): Draft | undefined;
@@ -100,17 +104,20 @@ export class Draft {
   isEdited: boolean;
   #touches: KeyedList<Touch> | null = null;
   #growth = 0;
+  /** Whether the function has deleted or added a key. */
+  #isReordered = false;
   /** The views from a scan, by position, because indexing them would take longer. It excludes `#touches`. */
   #scanned: (object | undefined)[] | null = null;
   /** The keys of that list. A query may keep the draft of a map, whose positions change with later commands. */
   #scannedKeys: unknown[] | null = null;
-  /** The children that have changed, or null if nothing has changed in this container or inside it. */
-  protected changed: Draft[] | null = null;
+  /** Whether anything has changed in this container or inside it. */
+  isChanged = false;
+  #changedChildren: Draft[] | null = null;
   /** What was logged instead of this draft's own changes, because a copy has replaced it. */
   #patch: Patch | null = null;
 
   constructor(view: object, base: object, pending: Pending | null, scope: Scope, parent: Draft | null, key: unknown) {
-    this.kind = kindOf(base) ?? "object";
+    this.kind = kindOfContainer(base);
     this.view = view;
     this.base = base;
     this.pending = pending;
@@ -122,10 +129,6 @@ export class Draft {
 
   get path(): string {
     return this.parent === null ? "state" : pathTo(this.parent.path, this.parent.kind, this.key);
-  }
-
-  get isChanged(): boolean {
-    return this.changed !== null;
   }
 
   /** The size of a map or set. */
@@ -151,7 +154,8 @@ export class Draft {
     if (touch !== undefined && touch.kind !== READ) return touch.value;
     const value = this.original(key);
     if (!isObject(value)) return value;
-    if (this.hasView(value)) return this.child(value, key);
+    const view = this.child(value, key);
+    if (view !== undefined) return view;
     // Changes inside a leaf, such as a Date, cannot be tracked. The command gets a copy, which replaces the original.
     const copy = copyLeaf(this.scope.codec, value);
     this.#write(REPLACED, key, copy, undefined);
@@ -194,7 +198,7 @@ export class Draft {
 
   /** Whether the function has deleted an original key, even if it has then set it again. */
   hasDeleted(key: unknown): boolean {
-    return this.isEdited && (this.#touchOf(key)?.kind ?? READ) >= DELETED;
+    return this.#isReordered && (this.#touchOf(key)?.kind ?? READ) >= DELETED;
   }
 
   /** The keys that follow the original ones. */
@@ -205,10 +209,14 @@ export class Draft {
     }
   }
 
-  /** The keys of an object or array, unless they may have changed. */
-  unchangedKeys(): string[] | null {
-    const keys = this.isEdited ? null : (keysAfter(this.base, null) as string[]);
-    this.scope.count(this, keys?.length);
+  /** The enumerable properties. */
+  properties(): string[] {
+    if (this.kind !== "object") return [];
+    // A real object lists integer keys first, in ascending order.
+    if (this.#isReordered || this.pending?.isReordered === true)
+      return Object.keys(Object.fromEntries(Array.from(this.keys(), (key) => [String(key), null] as const)));
+    const keys = Object.keys(this.base);
+    this.scope.count(this, keys.length);
     return keys;
   }
 
@@ -247,16 +255,12 @@ export class Draft {
     });
   }
 
-  /** A query changes nothing, so its copies of leaves can be kept like the views of containers. */
-  protected hasView(value: object): boolean {
-    return this.scope.purpose === "query" || kindOf(value) !== null;
-  }
-
-  /** Returns the same view each time, because functions compare them. */
-  protected child(value: object, key: unknown): object {
+  /** Returns the same view each time, because functions compare them. Returns undefined for a leaf in a command. */
+  protected child(value: object, key: unknown): object | undefined {
     let view = this.childAt(key);
     if (view === undefined) {
       view = this.scope.view(value, this, key);
+      if (view === undefined) return view;
       // Finding out that a value is immutable takes longer than a lookup if a loop keeps reading one property.
       if (view !== value || this.kind === "object") this.keepChild(key, view);
     }
@@ -272,14 +276,14 @@ export class Draft {
   valueInScan(value: unknown, key: unknown, position: number): unknown {
     if (this.isEdited) return this.get(key);
     if (!isObject(value)) return value;
-    if (!this.hasView(value)) return this.get(key);
-    if (this.#touches !== null) return this.child(value, key);
+    if (this.#touches !== null) return this.child(value, key) ?? this.get(key);
     this.#scanned ??= [];
     this.#scannedKeys ??= [];
     const scanned = this.#scanned;
     const known = position < scanned.length ? scanned[position] : undefined;
     if (known !== undefined) return this.#scannedKeys[position] === key ? this.scope.handOut(known) : this.child(value, key);
     const view = this.scope.view(value, this, key);
+    if (view === undefined) return this.get(key);
     if (view === value) return view;
     scanned[position] = view;
     this.#scannedKeys[position] = key;
@@ -314,6 +318,7 @@ export class Draft {
   #write(kind: Touch["kind"], key: unknown, value: unknown, previous: Touch | undefined): void {
     this.#noteChange();
     this.isEdited = true;
+    this.#isReordered ||= kind !== REPLACED;
     this.#add(new Touch(kind, key, value, previous?.child));
   }
 
@@ -322,12 +327,13 @@ export class Draft {
     this.#noteChange();
   }
 
-  #noteChange(): Draft[] {
-    if (this.changed === null) {
-      this.changed = [];
-      if (this.parent !== null) this.parent.#noteChange().push(this);
-    }
-    return this.changed;
+  #noteChange(): void {
+    if (this.isChanged) return;
+    this.isChanged = true;
+    const { parent } = this;
+    if (parent === null) return;
+    parent.#noteChange();
+    parent.#changedChildren = appended(parent.#changedChildren, this);
   }
 
   // ---- After the command ----
@@ -425,26 +431,24 @@ export class Draft {
     for (const child of this.changedChildren()) if (this.isInPlace(child)) child.collect(changes, extended(path, child.key));
     if (!this.isEdited) return;
     const first = this.#touches?.first ?? null;
-    const members: Member[] = [];
+    let members: Member[] | null = null;
     let deleted: unknown[] | null = null;
     for (let touch = first; touch !== null; touch = touch.next) {
       const { kind, key, value } = touch;
-      if (kind === DELETED) {
-        deleted ??= [];
-        deleted.push(key);
-      }
+      if (kind === DELETED) deleted = appended(deleted, key);
       if (kind !== REPLACED) continue;
       if (!isObject(value) || !(isSameLeaf(value, this.original(key)) || this.reuseChild(key, value, changes, path)))
-        members.push([key, value]);
+        members = appended(members, [key, value]);
     }
-    for (let touch = first; touch !== null; touch = touch.next) if (touch.kind === ADDED) members.push([touch.key, touch.value]);
-    if (members.length === 0 && deleted === null) return;
-    changes.push({ path, deleted: deleted ?? NONE, members: this.checked(members, path), length: 0, moves: NONE });
+    for (let touch = this.#isReordered ? first : null; touch !== null; touch = touch.next)
+      if (touch.kind === ADDED) members = appended(members, [touch.key, touch.value]);
+    if (members === null && deleted === null) return;
+    changes.push({ path, deleted: deleted ?? NONE, members: this.checked(members ?? NONE, path), length: 0, moves: NONE });
   }
 
   /** A copy, because checking a value can change further children. */
   protected changedChildren(): readonly Draft[] {
-    return this.changed === null || this.changed.length === 0 ? NONE : this.changed.slice();
+    return this.#changedChildren?.slice() ?? NONE;
   }
 
   protected checked(members: readonly Member[], path: readonly unknown[]): readonly Member[] {

@@ -10,7 +10,7 @@ import { emptyLike } from "../values/capture.js";
 import type { Change } from "../values/change.js";
 import { unguarded } from "../values/read-only.js";
 import { put } from "../values/state-tree.js";
-import { ABSENT, isObject, type Kind, kindOf, lookUp, withLength } from "../values/values.js";
+import { ABSENT, isObject, type Kind, kindOfContainer, lookUp, withLength } from "../values/values.js";
 import { KeyedList } from "./keyed-list.js";
 
 interface Clock {
@@ -37,9 +37,10 @@ class PendingMember {
 /** The changes to one container and those inside it. Appended keys are listed in their order. */
 export class Pending extends KeyedList<PendingMember> {
   readonly clock: Clock;
-  /** The latest change at any depth, and the latest one to the container's own members. */
+  /** The latest change at any depth, the latest one to the container's own members, and the latest one to its keys. */
   changedAt = 0;
   editedAt = 0;
+  reorderedAt = 0;
   /** The size of a map, set or array. Null if it is that of the stored container. */
   size: number | null = null;
   /** How many elements have been shifted off an array. */
@@ -57,6 +58,10 @@ export class Pending extends KeyedList<PendingMember> {
   /** Whether the container's own members differ from the stored ones. */
   get isEdited(): boolean {
     return this.editedAt > this.clock.applied;
+  }
+
+  get isReordered(): boolean {
+    return this.reorderedAt > this.clock.applied;
   }
 
   /** The changes inside a member. */
@@ -159,19 +164,19 @@ export class PendingTree implements Clock {
   }
 
   #edit(pending: Pending, container: object, { deleted, members }: Change): void {
-    const kind = kindOf(container) as Kind;
+    const kind = kindOfContainer(container);
     let growth = -deleted.length;
     for (const key of deleted) {
       const member = pending.find(key) ?? pending.add(new PendingMember(key));
       this.#set(member, ABSENT);
-      member.movedAt = this.tick;
+      member.movedAt = pending.reorderedAt = this.tick;
     }
     for (const each of members) {
       const key = each[0];
       let member = pending.find(key);
       if ((member !== undefined && member.setAt > this.applied ? member.value : lookUp(kind, container, key)) === ABSENT) {
         member = pending.add(new PendingMember(key));
-        member.movedAt = this.tick;
+        member.movedAt = pending.reorderedAt = this.tick;
         growth += 1;
       }
       this.#set(member ?? pending.add(new PendingMember(key)), each[1]);
@@ -205,7 +210,7 @@ export function memberAfter(kind: Kind, stored: object, pending: Pending | null,
 /** The keys of an object, map or set: those that have kept their position, and then the appended ones. */
 export function keysAfter(stored: object, pending: Pending | null): Iterable<unknown> {
   const keys = stored instanceof Map || stored instanceof Set ? stored.keys() : Object.keys(unguarded(stored));
-  return pending?.isEdited === true ? reordered(keys, pending) : keys;
+  return pending?.isReordered === true ? reordered(keys, pending) : keys;
 }
 
 function* reordered(keys: Iterable<unknown>, pending: Pending): Generator<unknown, void> {
@@ -249,7 +254,7 @@ export class Elements {
 /** A value with its changes. The containers that have changes are copies, and all others are shared. */
 export function viewOf(stored: unknown, pending: Pending | null): unknown {
   if (pending === null) return stored;
-  const kind = kindOf(stored) as Kind;
+  const kind = kindOfContainer(stored as object);
   if (kind === "array") {
     const elements = new Elements(stored as unknown[], pending);
     const list = withLength(elements.length);

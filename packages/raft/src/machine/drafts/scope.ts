@@ -85,7 +85,7 @@ export class DraftScope implements ViewScope {
 
   /** Created on first use, because making a real copy can exceed the time limit. */
   get state(): object {
-    this.#state ??= this.view(this.root, null, undefined);
+    this.#state ??= this.view(this.root, null, undefined) as object;
     return this.#state;
   }
 
@@ -94,15 +94,14 @@ export class DraftScope implements ViewScope {
     return this.#placements;
   }
 
-  view(stored: object, parent: Draft | null, key: unknown): object {
-    const real = this.purpose === "query" ? this.#withoutDraft(stored, parent, key) : undefined;
-    if (real !== undefined) {
-      this.#latestReal = real;
-      return real;
-    }
+  view(stored: object, parent: Draft | null, key: unknown): object | undefined {
+    const frozen = this.purpose === "query" ? this.#frozen(stored, parent) : undefined;
+    if (frozen !== undefined) return this.#real(frozen);
     const base = unguarded(stored);
+    const kind = kindOf(base);
+    if (kind === null && parent !== null) return this.purpose === "query" ? this.#real(this.#leaf(base, parent, key)) : undefined;
     if (this.#copies === null || !(this.#copied?.has(base) === true || this.#copies.has(parent?.view)))
-      return proxyOf(base, this, parent, key);
+      return proxyOf(kind ?? "object", base, this, parent, key);
     this.exposeBuiltIns();
     const copy = emptyLike(base);
     const draft = createDraft(copy, base, pendingOf(this, parent, key), this, parent, key);
@@ -127,13 +126,19 @@ export class DraftScope implements ViewScope {
     return true;
   }
 
-  #withoutDraft(base: object, parent: Draft | null, key: unknown): object | undefined {
-    if (parent?.kind === "map" && this.sharesFrozen && mapsOfImmutables.has(parent.base)) return base;
-    if (this.sharesFrozen) {
-      this.#copiesInRecords ??= [];
-      return frozenOrCopy(this.codec, base, this.#copiesInRecords);
-    }
-    if (parent === null || kindOf(base) !== null) return undefined;
+  #real(value: object): object {
+    this.#latestReal = value;
+    return value;
+  }
+
+  #frozen(base: object, parent: Draft | null): object | undefined {
+    if (!this.sharesFrozen) return undefined;
+    if (parent?.kind === "map" && mapsOfImmutables.has(parent.base)) return base;
+    this.#copiesInRecords ??= [];
+    return frozenOrCopy(this.codec, base, this.#copiesInRecords);
+  }
+
+  #leaf(base: object, parent: Draft, key: unknown): object {
     const copy = copyDateOrBytes(base);
     if (copy === base) return copyLeaf(this.codec, base) as object;
     this.#checkLater(() => (isSameLeaf(copy, base) ? null : pathTo(parent.path, parent.kind, key)));

@@ -5,6 +5,7 @@ import type { Inspector } from "../values/copier.js";
 import { localized } from "../values/realms.js";
 import type { Member } from "../values/round-trip.js";
 import {
+  appended,
   checkDepth,
   checkShape,
   hasOnlyFields,
@@ -18,6 +19,7 @@ import {
   pathTo,
 } from "../values/values.js";
 import type { Draft, Scope } from "./draft.js";
+import { keysOfView } from "./targets.js";
 
 /** Visiting this many containers takes a few milliseconds. */
 const CONTAINERS_PER_STEP = 4096;
@@ -131,10 +133,11 @@ export function* checkState(
  * command. Only if it has a doubt does it walk them again, with their paths.
  */
 export class Placements implements Inspector {
+  readonly keysOf = keysOfView;
   readonly #scope: Scope;
   /** The members that the function has stored in a container, or the copy with which it has replaced that. */
-  readonly #placed: { readonly draft: Draft; readonly members: readonly Member[]; readonly copy?: object }[] = [];
-  readonly #seen: object[] = [];
+  #placed: { readonly draft: Draft; readonly members: readonly Member[]; readonly copy?: object }[] | null = null;
+  #seen: object[] | null = null;
   /** The drafts among those. */
   #moved: Draft[] | null = null;
   #hasDoubt = false;
@@ -144,21 +147,19 @@ export class Placements implements Inspector {
   }
 
   addMembers(draft: Draft, members: readonly Member[]): void {
-    this.#placed.push({ draft, members });
+    this.#placed = appended(this.#placed, { draft, members });
   }
 
   addCopy(draft: Draft, copy: object): void {
-    this.#placed.push({ draft, members: NONE, copy });
-    this.#seen.push(copy);
+    this.#placed = appended(this.#placed, { draft, members: NONE, copy });
+    this.#seen = appended(this.#seen, copy);
   }
 
   see(container: object, keys?: readonly PropertyKey[]): void {
-    this.#seen.push(container);
+    this.#seen = appended(this.#seen, container);
     const draft = this.#scope.draftOf(container);
-    if (draft !== undefined) {
-      this.#moved ??= [];
-      this.#moved.push(draft);
-    } else if (keys !== undefined) this.#hasDoubt ||= !hasOnlyFields(container, keys);
+    if (draft !== undefined) this.#moved = appended(this.#moved, draft);
+    else if (keys !== undefined) this.#hasDoubt ||= !hasOnlyFields(container, keys);
     else if (!Array.isArray(container)) this.#hasDoubt ||= keysOf(container).length > 0;
   }
 
@@ -168,7 +169,7 @@ export class Placements implements Inspector {
 
   /** Throws InvalidValue. Call this after the changes have been collected. */
   check(): void {
-    const seen = this.#seen;
+    const seen = this.#seen ?? NONE;
     const hasRepeats = seen.length > 1 && new Set(seen).size < seen.length;
     if (this.#hasDoubt || hasRepeats || this.#moved?.some(isStillStored) === true) this.#walk(null);
   }
@@ -181,8 +182,8 @@ export class Placements implements Inspector {
       else if (isStillStored(draft)) throw sharedError(draft.path, path());
       return tree.add(container, path);
     };
-    for (const { draft, copy } of this.#placed) if (copy !== undefined) tree.add(copy, () => draft.path);
-    for (const { draft, members } of this.#placed)
+    for (const { draft, copy } of this.#placed ?? NONE) if (copy !== undefined) tree.add(copy, () => draft.path);
+    for (const { draft, members } of this.#placed ?? NONE)
       for (const member of members)
         if (isObject(member[1])) finished(walk(member[1], () => pathTo(draft.path, draft.kind, member[0]), visit));
     if (tree.shared !== null) this.#walk(tree.shared);

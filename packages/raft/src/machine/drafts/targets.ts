@@ -1,5 +1,5 @@
 /** What all proxies of the state have in common. */
-import { copyTree, isObject } from "../values/values.js";
+import { copyTree, isObject, keysOf } from "../values/values.js";
 
 /** The key under which a view reveals its draft. */
 export const DRAFT = Symbol("draft");
@@ -28,4 +28,9 @@ export function draftBehind(value: unknown): object | undefined {
   const draft = isObject(value) ? (value as { [DRAFT]?: { readonly view: object } })[DRAFT] : undefined;
   // An object may have a view as its prototype.
   return draft?.view === value ? draft : undefined;
+}
+
+/** Like `keysOf`. Asking a draft is several times faster than asking its proxy. */
+export function keysOfView(value: object): readonly PropertyKey[] {
+  return (draftBehind(value) as { properties(): readonly string[] } | undefined)?.properties() ?? keysOf(value);
 }

@@ -2,7 +2,7 @@
 
 import { shown } from "../../runtime/api/given-options.js";
 import { siteOfCaller } from "../values/caller.js";
-import { ABSENT, arrayIndex, InvalidValue, isObject, kindOf } from "../values/values.js";
+import { ABSENT, arrayIndex, InvalidValue, isObject, type Kind, kindOf } from "../values/values.js";
 import { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS } from "./array-methods.js";
 import { cursor, MapCursor } from "./cursor.js";
@@ -29,14 +29,14 @@ const MAX_LISTED_BYTES = 1024;
 /** Array methods may write beyond the end before they fill the gap, but never this far. It bounds the work of truncating. */
 const MAX_GAP = 2 ** 20;
 
-const OBJECT_TARGET = targetFor(Object.prototype);
+const [OBJECT, DICTIONARY, ARRAY, MAP, SET] = [Object.prototype, null, Array.prototype, Map.prototype, Set.prototype].map(
+  targetFor,
+) as [object, object, object, object, object];
 
-export function proxyOf(base: object, scope: ViewScope, parent: Draft | null, key: unknown): object {
-  const prototype = Object.getPrototypeOf(base) as object | null;
-  if (prototype === Object.prototype) return new ObjectHandler(OBJECT_TARGET, base, scope, parent, key).view;
-  let Class: typeof ObjectHandler | typeof CollectionHandler = prototype === null ? ObjectHandler : CollectionHandler;
-  if (Array.isArray(base)) Class = ArrayHandler;
-  return new Class(targetFor(prototype), base, scope, parent, key).view;
+export function proxyOf(kind: Kind, base: object, scope: ViewScope, parent: Draft | null, key: unknown): object {
+  if (kind === "object") return new ObjectHandler(base instanceof Object ? OBJECT : DICTIONARY, base, scope, parent, key).view;
+  if (kind === "array") return new ArrayHandler(ARRAY, base, scope, parent, key).view;
+  return new CollectionHandler(kind === "map" ? MAP : SET, base, scope, parent, key).view;
 }
 
 export function createDraft(
@@ -61,41 +61,36 @@ export function draftOfView(value: unknown): Draft | undefined {
   return draftBehind(value) as Draft | undefined;
 }
 
-/** Blocks every operation that would otherwise reach the shared target. */
-class Handler implements ProxyHandler<object> {
-  readonly view: object;
-  protected readonly scope: ViewScope;
+/**
+ * Blocks every operation that would otherwise reach the shared target. A scan creates one for each record, so it is not a subclass and
+ * has no field initializers, each of which would add a call.
+ */
+class ObjectHandler implements ProxyHandler<object> {
+  declare readonly view: object;
+  declare protected readonly scope: ViewScope;
   /** The container, until its draft is needed. A scan that only reads primitives creates no drafts, which halves its time. */
-  protected subject: object | Draft;
-  protected readonly pending: Pending | null;
-  readonly #parent: Draft | null;
-  readonly #key: unknown;
+  declare private subject: object | Draft;
+  declare private readonly pending: Pending | null;
+  declare private readonly parent: Draft | null;
+  declare private readonly key: unknown;
 
   constructor(target: object, base: object, scope: ViewScope, parent: Draft | null, key: unknown) {
     this.view = new Proxy(target, this);
     this.scope = scope;
     this.subject = base;
     this.pending = pendingOf(scope, parent, key);
-    this.#parent = parent;
-    this.#key = key;
+    this.parent = parent;
+    this.key = key;
   }
 
   get draft(): Draft {
     if (!(this.subject instanceof Draft))
-      this.subject = createDraft(this.view, this.subject, this.pending, this.scope, this.#parent, this.#key);
+      this.subject = createDraft(this.view, this.subject, this.pending, this.scope, this.parent, this.key);
     return this.subject as Draft;
   }
 
   get path(): string {
     return this.draft.path;
-  }
-
-  set(_base: object, key: PropertyKey, _value: unknown, _receiver: unknown): boolean {
-    return this.refuse(`setting the property ${String(key)}`);
-  }
-
-  deleteProperty(_base: object, key: PropertyKey): boolean {
-    return this.refuse(`deleting the property ${String(key)}`);
   }
 
   defineProperty(): boolean {
@@ -109,7 +104,7 @@ class Handler implements ProxyHandler<object> {
   preventExtensions(): boolean {
     if (this.scope.purpose === "query") this.scope.needsCopy(this.draft);
     // Freezing changes no data, so a function may catch this error.
-    throw this.#unsupported("freezing or sealing");
+    throw unsupported(this.draft, "freezing or sealing");
   }
 
   /** Libraries compare classes and the methods of `Object.prototype` by identity, so those get no stand-ins. */
@@ -123,15 +118,9 @@ class Handler implements ProxyHandler<object> {
 
   refuse(operation: string): never {
     if (this.scope.purpose === "query") this.scope.needsCopy(this.draft);
-    return this.scope.fail(this.#unsupported(operation));
+    return this.scope.fail(unsupported(this.draft, operation));
   }
 
-  #unsupported(operation: string): Error {
-    return new InvalidValue(`${this.draft.path} is a replicated ${this.draft.kind}, which does not support ${operation}`);
-  }
-}
-
-class ObjectHandler extends Handler {
   get(base: object, key: PropertyKey): unknown {
     const { subject, scope } = this;
     if (key !== DRAFT && !(subject instanceof Draft) && this.pending?.isEdited !== true) {
@@ -157,7 +146,7 @@ class ObjectHandler extends Handler {
     return this.draft.has(key) || key in (Object.getPrototypeOf(base) ?? Object.create(null));
   }
 
-  override set(_base: object, key: PropertyKey, value: unknown, receiver: unknown): boolean {
+  set(_base: object, key: PropertyKey, value: unknown, receiver: unknown): boolean {
     // An assignment to an object that inherits from the view creates a property of that object.
     if (receiver !== this.view && Object.prototype.isPrototypeOf.call(this.view, receiver as object))
       return Reflect.defineProperty(receiver as object, key, { value, writable: true, enumerable: true, configurable: true });
@@ -170,16 +159,13 @@ class ObjectHandler extends Handler {
     this.draft.set(key, value);
   }
 
-  override deleteProperty(_base: object, key: PropertyKey): boolean {
+  deleteProperty(_base: object, key: PropertyKey): boolean {
     this.draft.delete(key);
     return true;
   }
 
   ownKeys(): string[] {
-    const unchanged = this.draft.unchangedKeys();
-    if (unchanged !== null) return unchanged;
-    // A real object lists integer keys first, in ascending order.
-    return Object.keys(Object.fromEntries(Array.from(this.draft.keys(), (key) => [String(key), null] as const)));
+    return this.draft.properties();
   }
 
   getOwnPropertyDescriptor(_base: object, key: PropertyKey): PropertyDescriptor | undefined {
@@ -188,6 +174,10 @@ class ObjectHandler extends Handler {
     if (isCostlyToRead(draft.peek(key))) return { get: () => draft.get(key), enumerable: true, configurable: true };
     return { value: draft.get(key), writable: true, enumerable: true, configurable: true };
   }
+}
+
+function unsupported({ path, kind }: Draft, operation: string): Error {
+  return new InvalidValue(`${path} is a replicated ${kind}, which does not support ${operation}`);
 }
 
 /** Listing the keys of an object asks for their descriptors, and must neither copy large values nor run the codec. */
@@ -257,11 +247,12 @@ const ARRAY_STAND_INS = new Map(
 type Method = (draft: Draft, ...args: never[]) => unknown;
 type Methods = ReadonlyMap<PropertyKey, Method>;
 
-class CollectionHandler extends Handler {
+/** A map or set has no properties. */
+class CollectionHandler extends ObjectHandler {
   /** The last method that was read, because a loop tends to read one again and again. */
   #last: readonly [key: PropertyKey, method: unknown] | undefined;
 
-  get(base: object, key: PropertyKey): unknown {
+  override get(base: object, key: PropertyKey): unknown {
     const { draft } = this;
     if (key === DRAFT) return draft;
     if (key === this.#last?.[0]) return this.#last[1];
@@ -280,8 +271,20 @@ class CollectionHandler extends Handler {
     return key === INSPECT ? contents : this.inherited(prototype, key);
   }
 
-  ownKeys(): string[] {
-    return [];
+  override has(base: object, key: PropertyKey): boolean {
+    return key in base;
+  }
+
+  override getOwnPropertyDescriptor(): undefined {
+    return undefined;
+  }
+
+  override set(_base: object, key: PropertyKey): boolean {
+    return this.refuse(`setting the property ${String(key)}`);
+  }
+
+  override deleteProperty(_base: object, key: PropertyKey): boolean {
+    return this.refuse(`deleting the property ${String(key)}`);
   }
 }
 

@@ -12,12 +12,13 @@ const MAX_SIZE = 2 ** 23;
 /** The codec reads these properties of bytes, so bytes that override one are unusual. */
 const BYTE_PROPERTIES = ["valueOf", "length", "buffer", "byteOffset", "byteLength"];
 
-/** Lets the pass that copies a command's values also check that they form a tree (drafts/stored-tree.ts). */
+/** Takes part in copying the values of a command, which may contain drafts. It can check that they form a tree (drafts/stored-tree.ts). */
 export interface Inspector {
+  readonly keysOf: typeof keysOf;
   /** Called for each container. `keys` are those of an object. */
-  see(container: object, keys?: readonly PropertyKey[]): void;
+  see?(container: object, keys?: readonly PropertyKey[]): void;
   /** Called if some containers were copied without being seen. */
-  miss(): void;
+  miss?(): void;
 }
 
 export class Copier {
@@ -61,7 +62,7 @@ export class Copier {
     if (prototype === Object.prototype) return this.#fill({}, value, depth);
     if (prototype === null) return this.#fill(Object.create(null) as object, value, depth);
     if (prototype !== Map.prototype && prototype !== Set.prototype) return this.#copyLeaf(value, prototype);
-    this.#inspector?.see(value);
+    this.#inspector?.see?.(value);
     if (prototype === Set.prototype) return new Set(Array.from(value as Set<unknown>, (key) => this.#copyKey(key, depth)));
     return new Map(
       Array.from(value as Map<unknown, unknown>, ([key, member]) => [this.#copyKey(key, depth), this.copy(member, depth)]),
@@ -75,16 +76,16 @@ export class Copier {
 
   #copyArray(array: readonly unknown[], depth: number): object | null {
     const { length } = array;
-    if (!hasOnlyElements(array)) return null;
-    this.#inspector?.see(array);
+    if (!hasOnlyElements(array, this.#inspector?.keysOf)) return null;
+    this.#inspector?.see?.(array);
     const copy = withLength(length);
     for (let index = 0; index < length; index += 1) copy[index] = this.copy(array[index], depth);
     return copy;
   }
 
   #fill(copy: object, object: object, depth: number): object {
-    const keys = keysOf(object);
-    this.#inspector?.see(object, keys);
+    const keys = (this.#inspector?.keysOf ?? keysOf)(object);
+    this.#inspector?.see?.(object, keys);
     for (const key of keys)
       setOwn(copy, this.copy(key, depth) as PropertyKey, this.copy((object as Record<PropertyKey, unknown>)[key], depth));
     return copy;

@@ -9,6 +9,7 @@
 import { RaftError, type RaftErrorCode } from "../../runtime/api/errors.js";
 import { migrationFailed } from "../../runtime/api/executor.js";
 import type { MachineCodec } from "./codec.js";
+import type { Inspector } from "./copier.js";
 import { CommandError, Rejection } from "./errors.js";
 import { writeIfUsual } from "./json-writer.js";
 import { decode, encodeChecked } from "./round-trip.js";
@@ -49,8 +50,8 @@ export function splitCommand(bytes: Uint8Array): { readonly name: string; readon
   return { name: decodeText(bytes, 2, end), args: bytes.subarray(end) };
 }
 
-export function encodeResult(codec: MachineCodec, result: unknown, meter?: Meter): Uint8Array {
-  return joined(RESULT, result === undefined ? new Uint8Array() : encodeChecked(codec, { result }, "", meter));
+export function encodeResult(codec: MachineCodec, result: unknown, meter?: Meter, inspector?: Inspector): Uint8Array {
+  return joined(RESULT, result === undefined ? new Uint8Array() : encodeChecked(codec, { result }, "", meter, inspector));
 }
 
 /** Like `encodeResult` for the default codec, with the parameters and the outcomes of `writeIfUsual`. */

@@ -61,14 +61,14 @@ export function checkedMembers(
   const hasUsualKeys = codec === defaultCodec && members.every((member) => isPrimitive(member[0]));
   if (hasUsualKeys && members.every((member) => isPrimitive(member[1]))) return members;
   if (!hasUsualKeys || kind === "set") {
-    inspector?.miss();
+    inspector?.miss?.();
     return roundTripMembers(codec, kind, members, path, depth, meter);
   }
   const copier = new Copier(path, meter, inspector);
   const ordered = kind === "map" ? members : inKeyOrder(members);
   const copies = ordered.map((member): Member => [member[0], copier.copy(member[1], depth + 1)]);
   if (copier.isPreserved) return copies;
-  inspector?.miss();
+  inspector?.miss?.();
   return roundTripMembers(codec, kind, copies, path, depth);
 }
 
@@ -112,14 +112,20 @@ export function roundTripMembers(
  * Encodes the array of a command's arguments, or the wrapper of its result. Throws InvalidValue if the codec would change it. The bytes
  * are valid only until something else is encoded.
  */
-export function encodeChecked(codec: MachineCodec, wrapper: object, path: string, meter?: Meter): Uint8Array {
+export function encodeChecked(
+  codec: MachineCodec,
+  wrapper: object,
+  path: string,
+  meter?: Meter,
+  inspector?: Inspector,
+): Uint8Array {
   if (codec !== defaultCodec) return roundTrip(codec, wrapper, path, 0, meter).bytes;
   const values = Object.values(wrapper);
   if (values.every(isPrimitive)) {
     for (const value of values) meter?.add(value);
     return writeJson(wrapper);
   }
-  const copier = new Copier(() => path, meter);
+  const copier = new Copier(() => path, meter, inspector);
   const copy = Array.isArray(wrapper) ? wrapper.map((each) => copier.copy(each, 1)) : copier.copy(wrapper, 0);
   return copier.isPreserved ? writeJson(copy) : roundTrip(codec, copy, path).bytes;
 }

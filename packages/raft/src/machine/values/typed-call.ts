@@ -1,7 +1,7 @@
 /** Checks and copies the arguments and the result of a typed call, instead of encoding them. */
 import { type Command, TypedCall } from "../../runtime/api/typed-call.js";
 import { defaultCodec, type MachineCodec } from "./codec.js";
-import { Copier, isPrimitive } from "./copier.js";
+import { Copier, type Inspector, isPrimitive } from "./copier.js";
 import { writeJson } from "./json-writer.js";
 import { commandOf, encodeCommand, encodeResult, withoutOmitted } from "./messages.js";
 import type { SizeMeter } from "./size-meter.js";
@@ -27,9 +27,15 @@ export function prepareCall(codec: MachineCodec, name: string, args: readonly un
 }
 
 /** Returns the result to log. A result beyond `maxBytes` is encoded, so that it counts toward the entry's size as it does for any caller. */
-export function keepResult(call: TypedCall, result: unknown, meter: SizeMeter, maxBytes: number): Uint8Array {
+export function keepResult(
+  call: TypedCall,
+  result: unknown,
+  meter: SizeMeter,
+  maxBytes: number,
+  inspector?: Inspector,
+): Uint8Array {
   const before = meter.used;
-  const copier = isPrimitive(result) ? null : new Copier(resultPath, meter);
+  const copier = isPrimitive(result) ? null : new Copier(resultPath, meter, inspector);
   if (copier === null) meter.add(result);
   const copy = copier === null ? result : copier.copy(result, 1);
   if (copier?.isPreserved === false || meter.used - before > maxBytes) return encodeResult(defaultCodec, copy);

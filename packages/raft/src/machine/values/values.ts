@@ -40,6 +40,12 @@ export function kindOf(value: unknown): Kind | null {
   return prototype === Object.prototype ? "object" : (CONTAINERS.get(prototype) ?? null);
 }
 
+/** Like `kindOf` for a value that is known to be a container, without the call into the runtime that finds a prototype. */
+export function kindOfContainer(container: object): Kind {
+  if (Array.isArray(container)) return "array";
+  return container instanceof Map ? "map" : container instanceof Set ? "set" : "object";
+}
+
 /** The kind of a value's copy. An array that was given the prototype of a plain object, or none, is copied as an array. */
 export function kindOfCopy(value: unknown): Kind | null {
   const kind = kindOf(value);
@@ -109,6 +115,14 @@ export function withLength<Item>(length: number): Item[] {
   return new Array<Item>(length);
 }
 
+/** Adds an item to a list that is likely to stay short. `push` would leave space for 16 more, and a command has many such lists. */
+export function appended<Item>(list: Item[] | null, item: Item): Item[] {
+  if (list === null) return [item];
+  if (list.length === 1) return [list[0] as Item, item];
+  list.push(item);
+  return list;
+}
+
 export function checkDepth(depth: number, path: string): void {
   if (depth >= MAX_DEPTH)
     throw new InvalidValue(
@@ -124,14 +138,14 @@ export function keysOf(value: object): readonly PropertyKey[] {
 }
 
 /** Whether an array has neither holes nor other enumerable properties. */
-export function hasOnlyElements(array: readonly unknown[]): boolean {
+export function hasOnlyElements(array: readonly unknown[], listKeys = keysOf): boolean {
   const { length } = array;
   if (length > MAX_LISTED_INDEXES && !types.isProxy(array)) {
     for (let index = 0; index < length; index += 1) if (array[index] === undefined && !(index in array)) return false;
     // The elements are identical, so only other properties can differ.
     if (isDeepStrictEqual(array, Array.prototype.slice.call(array))) return true;
   }
-  const keys = keysOf(array);
+  const keys = listKeys(array);
   // Indexes come first among the keys.
   return keys.length === length && (length === 0 || keys[length - 1] === String(length - 1));
 }

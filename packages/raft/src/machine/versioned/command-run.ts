@@ -9,6 +9,7 @@ import { type Command, MAX_EXPANSION, type TypedCall } from "../../runtime/api/t
 import { AFTER_ITS_CALL, callWithDrafts, type Outcome } from "../drafts/call.js";
 import { copyStored } from "../drafts/plain-copy.js";
 import type { DraftScope } from "../drafts/scope.js";
+import { keysOfView } from "../drafts/targets.js";
 import type { Change } from "../values/change.js";
 import { defaultCodec } from "../values/codec.js";
 import { NOT_A_COMMAND, RETURNED_PROMISE, Rejection } from "../values/errors.js";
@@ -30,6 +31,7 @@ const REPAIR_NAME = "(repair)";
 /** A larger result of a typed call is logged. */
 const MAX_KEPT_BYTES = 1024;
 const MIN_METERED_BYTES = 4 * 1024 * 1024;
+const WITH_DRAFTS = { keysOf: keysOfView };
 
 /** Why a command produced no entry of its own. */
 export type Failure = { readonly message: string; readonly code?: RefusalCode; readonly hasOverrun?: true };
@@ -184,8 +186,8 @@ export class CommandRunner {
     const maxKeptBytes = Math.min(MAX_KEPT_BYTES, this.#context.maxEntryBytes / MAX_EXPANSION);
     const encoded =
       work.call === null
-        ? encodeResult(this.#applied.definition.codec, result, drafts.meter)
-        : keepResult(work.call, result, drafts.meter as SizeMeter, maxKeptBytes);
+        ? encodeResult(this.#applied.definition.codec, result, drafts.meter, WITH_DRAFTS)
+        : keepResult(work.call, result, drafts.meter as SizeMeter, maxKeptBytes, WITH_DRAFTS);
     if (this.#missing.length > 0 && drafts.mayHaveMissedKey) this.#checkMissingKeys(work, this.#tracesOf(result, changes, steps));
     return { title: work.title, name: work.name, result: encoded, changes, steps };
   }
