@@ -36,6 +36,10 @@ const STRING_OVERHEAD = 3;
 /** JSON writes a control character or a lone surrogate as `\u0000`. */
 const MAX_BYTES_PER_CHARACTER = 6;
 
+/** V8 makes a hash table of an object that is assigned more fields, but not of its copy, which is smaller and faster to scan. */
+const MAX_ASSIGNED_FIELDS = 16;
+const MAX_RECORD_FIELDS = 127;
+
 /** The buffer of the latest finished document. A host has thousands of leaders, which must not keep one each. */
 let spare: Buffer | null = null;
 
@@ -254,8 +258,10 @@ export class BinaryReader {
       throw new DecodeError(`has a value that is nested more than ${MAX_DEPTH} levels deep`);
     if (tag !== OBJECT && tag !== DICTIONARY) return this.#other(tag, depth + 1);
     const object = tag === OBJECT ? {} : (Object.create(null) as object);
-    for (let id = this.uint(); id !== 0; id = this.uint()) setOwn(object, this.#stringAt(id - 1), this.value(depth + 1));
-    return object;
+    let count = 0;
+    for (let id = this.uint(); id !== 0; id = this.uint(), count += 1)
+      setOwn(object, this.#stringAt(id - 1), this.value(depth + 1));
+    return count > MAX_ASSIGNED_FIELDS && count <= MAX_RECORD_FIELDS && tag === OBJECT ? { ...object } : object;
   }
 
   /** The key of a map, or the member of a set. */

@@ -117,8 +117,8 @@ export const OUTCOMES: readonly Mutant[] = [
     {
       id: "OU23",
       title: "a nested change is lost unless its parent was written too",
-      find: "if (this.parent !== null) this.parent.#noteChange().push(this);",
-      replace: "this.parent?.changed?.push(this);",
+      find: "parent.#noteChange();\n",
+      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/values/round-trip.ts", "machine/define-machine", [
@@ -314,8 +314,8 @@ export const OUTCOMES: readonly Mutant[] = [
     {
       id: "OU50",
       title: "a long array's containers pass for immutable",
-      find: "index > 0 && (isLongArray",
-      replace: "index < 0 && (isLongArray",
+      find: 'let holdsMutable = maps !== null && kind === "array" && isLongArray(target);',
+      replace: "let holdsMutable = false;",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/classic/snapshot.ts", "machine/define-machine", [

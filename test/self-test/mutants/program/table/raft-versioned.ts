@@ -392,8 +392,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "PT20",
       title: "a malformed path leads to a built-in prototype",
-      find: "lookUp(kind, container, key);",
-      replace: 'kind === "object" ? Reflect.get(container, key as string) as unknown : lookUp(kind, container, key);',
+      find: "lookUp(kind, target, key);",
+      replace: 'kind === "object" ? (Reflect.get(target, key as string) as unknown) : lookUp(kind, target, key);',
     },
   ]),
 ];
