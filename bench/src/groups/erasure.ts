@@ -19,8 +19,12 @@ function bytesChanged(directory: string, since: number): number {
 export function erasureTables(directory: string, groups: number, largeMiB: number, perSecond: number): Promise<string[]> {
   return withCluster(directory, ALL, { machine: "versioned", placement: { replicas: 3 } }, async (members, start) => {
     await settled(members, ALL.length);
-    await members.a.call("create", groups);
-    await members.a.call("fill", "large", largeMiB);
+    await members.a.call(
+      "fill",
+      Array.from({ length: groups }, (_, index) => `tenant-${index}`),
+      0,
+    );
+    await members.a.call("fill", ["large"], largeMiB);
     await settled(members, ALL.length);
     await calm(members);
     let slowestMs = 0;

@@ -102,11 +102,18 @@ const METHODS = {
   async addHosts(hosts: readonly { readonly name: string; readonly address: string }[]) {
     await host.membership.add(hosts, PATIENT);
   },
-  /** Creates a group with a state of this size. */
-  async fill(name: string, mebibytes: number) {
-    await host.createGroup(name, PATIENT);
+  /** Creates groups in a few lanes, and writes to each through its route, until its state has this size. */
+  async fill(names: readonly string[], mebibytes: number) {
     const text = "x".repeat(256 * 1024);
-    for (let part = 0; part < 4 * mebibytes; part += 1) await counter.at(routeOf(name), PATIENT).grow(text);
+    const left = names.values();
+    const work = async (): Promise<void> => {
+      for (const name of left) {
+        await host.createGroup(name, PATIENT);
+        await counter.at(routeOf(name), PATIENT).add();
+        for (let part = 0; part < 4 * mebibytes; part += 1) await counter.at(routeOf(name), PATIENT).grow(text);
+      }
+    };
+    await Promise.all(Array.from({ length: CREATED_TOGETHER }, work));
   },
   purge: () => host.purge(),
   retire: (name: string) => host.retire(name),

@@ -218,8 +218,11 @@ describe("purge", () => {
     const { virtualDisk } = world.at("a");
     let hasMoved = false;
     virtualDisk.before = (kind, path) => {
-      if (kind === "open" && path.includes("taking") && !hasMoved) world.node("a", "g").running?.driver.onPinning();
-      hasMoved ||= path.includes("taking");
+      if (hasMoved || kind !== "open" || !/^groups.*taking/.test(path)) return null;
+      hasMoved = true;
+      world.node("a", "g").running?.driver.onPinning();
+      // This entry follows the snapshot, and so keeps the segment with the moved entries.
+      submitProposal(world.node("a", "g"), commandOf(14), undefined, () => undefined);
       return null;
     };
     expect(world.purge()).toEqual(NOTHING_LEFT);

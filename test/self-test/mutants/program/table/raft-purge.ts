@@ -23,7 +23,7 @@ export const PURGE: readonly Mutant[] = [
       id: "PU03",
       title: "a purge drops the log of an on-disk state machine that it has not synced",
       find: 'return work.sync(() => drop(position.index)) ? undefined : done("failed");',
-      replace: "return work.take(() => drop(Number.POSITIVE_INFINITY));",
+      replace: "return drop(position.index);",
       caughtBy: by("an on-disk state machine"),
     },
   ]),

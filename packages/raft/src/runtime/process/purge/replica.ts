@@ -10,8 +10,8 @@ import { call, perform, type Task } from "../../task.js";
 /** In election timeouts. */
 const LEADER_TIMEOUTS = 5;
 const BUSY_TIMEOUTS = 10;
-/** The first failure can be a clash with other work on the snapshots. */
-const MAX_FAILURES = 2;
+/** Two steps suffice, and one more may fail in a clash with other work on the snapshots. */
+const MAX_STEPS = 3;
 /** No session has this ID. */
 const NO_SESSION = 0;
 
@@ -52,17 +52,17 @@ export function* dropSuperseded(root: Group, node: Group): Task<string | null> {
   const position = { index: raft.lastApplied, term: raft.termAt(raft.lastApplied) ?? 0 };
   const patience: Micros = BUSY_TIMEOUTS * options.electionTimeoutMs * 1000;
   let deadline = clock.now() + patience;
-  let failures = 0;
+  let steps = 0;
   if (snapshots.compaction.keepsDataBefore(position.index) && !(yield* hasSpace(running)))
     return "the volume has no space for a new snapshot. Free some space, and purge again";
   while (snapshots.compaction.keepsDataBefore(position.index)) {
     if (snapshots.isStopped) return STOPPED;
+    if (steps === MAX_STEPS) return "a new snapshot could not be written. See the member's warnings, and purge again";
     if (clock.now() > deadline)
       return "the replica is being repaired, migrated, backed up or copied to another member. Purge again when that has finished";
     const outcome = yield* step(root, running, (done) => snapshots.compaction.purge(position, done));
-    if (outcome === "failed") failures += 1;
-    if (failures === MAX_FAILURES) return "a new snapshot could not be written. See the member's warnings, and purge again";
-    if (outcome === "advanced" || snapshots.isWriting()) deadline = clock.now() + patience;
+    if (outcome !== "blocked") steps += 1;
+    if (outcome !== "blocked" || snapshots.isWriting()) deadline = clock.now() + patience;
     if (outcome !== "advanced") yield* pause(root);
   }
   return null;
