@@ -27,11 +27,12 @@ export function bindKind(definition: Methods, port: KindPort): object {
     }
   }
 
+  /** The object can move, so each call finds its replica anew. */
   function admin(name: string, given?: MachineAdminOptions): MachineAdmin<unknown> {
+    port.checkName(name);
     const options = optionsOf("admin", given);
-    const findReplica = port.replicaFinder(name, options);
     const current = async (): Promise<MachineAdmin<unknown>> =>
-      definition.admin((await findReplica()) as never, options) as MachineAdmin<unknown>;
+      definition.admin((await port.replica(name, options)) as never, options) as MachineAdmin<unknown>;
     return {
       timers: async (page) => (await current()).timers(page),
       events: async (page) => (await current()).events(page),

@@ -8,7 +8,7 @@ import { deadline, submitRead } from "../group/requests.js";
 import type { GroupHost } from "../host/group-host.js";
 import { msUntil } from "../host/host-view.js";
 import type { GroupLocation } from "../host/locating/location.js";
-import { groupOfObject, nameOfObject, nameTaken, noSuchObject, type ObjectName } from "../host/objects/names.js";
+import { groupOfObject, nameOfObject, nameTaken, noSuchObject } from "../host/objects/names.js";
 import { promised } from "./promised.js";
 import { createRoute, type GroupRoute, type RouteOptions } from "./route.js";
 
@@ -16,10 +16,12 @@ type RequestOptions = Pick<RouteOptions, "signal" | "timeoutMs">;
 
 /** What a host does for one kind. Every `name` is that of an object, without its kind. */
 export interface KindPort {
+  /** Throws a RaftError if no object can have this name. */
+  checkName(name: string): void;
   /** A route whose commands create the object. */
   route(name: string): GroupRoute;
-  /** Returns a function that finds this host's replica, which can change between calls. */
-  replicaFinder(name: string, options: RequestOptions): () => Promise<RaftNode>;
+  /** Resolves with this host's replica. */
+  replica(name: string, options: RequestOptions): Promise<RaftNode>;
   /** Like `host.onReplica`, for the objects of this kind. */
   onReplica(hook: (node: RaftNode, name: string) => unknown): () => Promise<void>;
   readonly list: (options?: RequestOptions) => Promise<string[]>;
@@ -53,7 +55,8 @@ function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<
   }
 
   /** Resolves with the name of the object's group, if the object exists. */
-  function existing(object: ObjectName, { timeoutMs, signal }: RequestOptions): Promise<string> {
+  function existing(name: string, { timeoutMs, signal }: RequestOptions): Promise<string> {
+    const object = groupOfObject(kind, name);
     return promised<string>(root, signal, (settle) =>
       submitRead(root, "linearizable", timeoutMs, (error, groups) => {
         const record = groups?.find(object.name) ?? groups?.findRemoving(object.name) ?? null;
@@ -67,17 +70,17 @@ function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<
   async function remove(name: string, given?: Parameters<KindPort["remove"]>[1]): Promise<void> {
     const options = optionsOf("removeGroup", given);
     const expiresAt = deadline(root, options.timeoutMs);
-    const found = await existing(groupOfObject(kind, name), options);
+    const found = await existing(name, options);
     const removal = { force: options.force, timeoutMs: msUntil(root, expiresAt) };
     await promised<true>(root, options.signal, (settle) => host.remove(found, removal, settle));
   }
 
-  async function replica(object: ObjectName, options: RequestOptions): Promise<RaftNode> {
-    const found = await existing(object, options);
+  async function replica(name: string, options: RequestOptions): Promise<RaftNode> {
+    const found = await existing(name, options);
     const location = await promised<GroupLocation | "absent">(root, options.signal, (settle) =>
       host.locate(found, false, options.timeoutMs, settle),
     );
-    if (location === "absent") throw noSuchObject(object);
+    if (location === "absent") throw noSuchObject({ name: found, kind });
     const { local, voters } = location;
     const node = local ? group(found) : null;
     if (node !== null) return node;
@@ -86,8 +89,9 @@ function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<
   }
 
   return {
+    checkName: (name) => void groupOfObject(kind, name),
     route: (name) => createRoute(host, groupOfObject(kind, name).name, kind),
-    replicaFinder: (name, options) => replica.bind(null, groupOfObject(kind, name), options),
+    replica,
     onReplica: (hook) => onReplica((node, name) => hook(node, nameOfObject({ name })), kind),
     list,
     remove,
