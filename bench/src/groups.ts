@@ -1,4 +1,5 @@
 /** `npm run bench -- groups`: many Raft groups, when they are idle, when they are busy, when a host is lost, on 15 hosts, and while they move. */
+import { backupTable } from "./groups/backups.js";
 import { busyTable } from "./groups/busy.js";
 import { erasureTables } from "./groups/erasure.js";
 import { hostLossTable } from "./groups/host-loss.js";
@@ -46,8 +47,19 @@ await runBench({
       low: 0,
       high: 10_000,
     },
+    "backed-up-groups": {
+      meaning: "the number of small groups that six hosts back up and restore, or 0 to skip that",
+      standard: 3000,
+      low: 0,
+      high: 10_000,
+    },
     "large-mib": { meaning: "the size of one large group among them, in MiB", standard: 100, low: 0, high: 500 },
-    "routed-writes": { meaning: "the writes per second while groups move or are purged", standard: 100, low: 1, high: 10_000 },
+    "routed-writes": {
+      meaning: "the writes per second while groups move, are purged or are backed up",
+      standard: 100,
+      low: 1,
+      high: 10_000,
+    },
   },
   async measure(numbers, { directory }) {
     const {
@@ -59,6 +71,7 @@ await runBench({
       "routed-groups": routedGroups,
       "placed-groups": placedGroups,
       "purged-groups": purgedGroups,
+      "backed-up-groups": backedUpGroups,
     } = numbers;
     const busy = rounds === 0 ? [] : [...(await busyTable(directory, rounds)), ""];
     const hostLoss = lossGroups === 0 ? [] : [...(await hostLossTable(directory, lossGroups)), ""];
@@ -69,7 +82,11 @@ await runBench({
       purgedGroups === 0
         ? []
         : [...(await erasureTables(directory, purgedGroups, numbers["large-mib"], numbers["routed-writes"])), ""];
+    const backedUp =
+      backedUpGroups === 0
+        ? []
+        : [...(await backupTable(directory, backedUpGroups, numbers["large-mib"], numbers["routed-writes"])), ""];
     const idle = groups === 0 ? [] : [...(await idleTable(directory, groups, seconds)), ""];
-    return [...busy, ...hostLoss, ...scaleOut, ...routed, ...placed, ...purged, ...idle].slice(0, -1);
+    return [...busy, ...hostLoss, ...scaleOut, ...routed, ...placed, ...purged, ...backedUp, ...idle].slice(0, -1);
   },
 });

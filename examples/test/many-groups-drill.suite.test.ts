@@ -1,5 +1,6 @@
-/** The many-groups example under load, through a deploy, a rollback, new, retired and lost hosts, and deletions. */
+/** The many-groups example under load, through a deploy, a rollback, new, retired and lost hosts, deletions, and a restore. */
 import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { PlacementStatus } from "@quorate/raft";
 import { type Child, CLI, present, until } from "@quorate/test-support";
@@ -141,7 +142,19 @@ async function setUpDrill(initial = "abcde") {
 
   for (const name of initial) start(name, "1");
   await Promise.all(running().map(ready));
-  return { ...shops, start, stop, addTenants, addHost, expectProgress, expectVoters, deploy, quorate, expectAllOrders };
+  return {
+    ...shops,
+    customers,
+    start,
+    stop,
+    addTenants,
+    addHost,
+    expectProgress,
+    expectVoters,
+    deploy,
+    quorate,
+    expectAllOrders,
+  };
 }
 
 const LONG = { timeout: 600_000 };
@@ -243,3 +256,64 @@ test("an order that begins after a deletion never sees the deleted shop, and is 
   await drill.expectProgress("the deletions");
   await drill.expectAllOrders();
 });
+
+test(
+  "a backup under load brings back every order, although the restore is killed, and clients create their shops",
+  LONG,
+  async () => {
+    const old = await setUpDrill();
+    await old.addTenants(6);
+    const idle = Array.from({ length: 120 }, (_, index) => `idle${index}`);
+    for (const tenant of idle) {
+      expect(await old.call("a", "PUT", `/shops/${tenant}`)).toMatch(/^200 /);
+      expect(await old.call("b", "POST", `/shops/${tenant}/orders?item=saved`)).toBe("200 1");
+    }
+    await old.expectProgress("the start");
+    const saved = old.customers.map(({ tenant, acknowledged }) => [tenant, [...acknowledged]] as const);
+    const backup = join(old.cluster.folder, "nightly");
+    expect(await old.quorate("c", `backup ${backup}`)).toContain("saved 126 groups");
+    await old.expectAllOrders();
+    for (const name of "abcde") {
+      await old.stop(name, "SIGKILL");
+      rmSync(old.cluster.directory(name), { recursive: true });
+    }
+
+    const { call, cluster, processes, quorate, ready, start, stop } = await setUpDrill("abcd");
+    const restoreThrough = (via: string) => processes.node("quorate", CLI, ["restore", backup, "--data", cluster.directory(via)]);
+    /** Waits until the restore is open, and has done more than this many groups. */
+    async function doneAbove(count: number, command: Child): Promise<number> {
+      let done = -1;
+      const isAbove = async (): Promise<boolean> => {
+        const metrics = await call("d", "GET", "/metrics");
+        done = Number(/^quorate_raft_groups\S* (\d+)/m.exec(metrics)?.[1]);
+        return done > count || !command.running;
+      };
+      await until(isAbove, () => `more than ${count} groups, not ${done}`, 60_000, 5);
+      return done;
+    }
+    const first = restoreThrough("a");
+    const done = await doneAbove(0, first);
+    const later = new Map(idle.map((tenant) => [tenant, false]));
+    const clients = idle.map(async (tenant) => {
+      while (!(await call("d", "PUT", `/shops/${tenant}`)).startsWith("200 ")) await pause(100);
+      later.set(tenant, (await call("d", "POST", `/shops/${tenant}/orders?item=later`)).startsWith("200 "));
+    });
+    await stop("a", "SIGKILL");
+    expect(await exitCodeOf(first, "the first restore")).toBe(1);
+    start("a", "1");
+    await ready("a");
+    const second = restoreThrough("b");
+    await doneAbove(done + 20, second);
+    second.kill("SIGKILL");
+    expect(await quorate("c", `restore ${backup}`)).toContain("restored 126 groups");
+    await Promise.all(clients);
+
+    const ordersOf = async (tenant: string) =>
+      JSON.parse((await call("a", "GET", `/shops/${tenant}/orders`)).slice(4)) as string[];
+    for (const [tenant, items] of saved) expect(await ordersOf(tenant)).toEqual(expect.arrayContaining([...items]));
+    for (const [tenant, wasAcknowledged] of later)
+      expect((await ordersOf(tenant)).slice(0, wasAcknowledged ? 2 : 1)).toEqual(
+        wasAcknowledged ? ["saved", "later"] : ["saved"],
+      );
+  },
+);

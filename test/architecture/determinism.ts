@@ -51,6 +51,7 @@ const BANS: Readonly<Partial<Record<Folder, readonly Ban[]>>> = {
 export const PROMISE_FACE: ReadonlySet<string> = new Set([
   "packages/raft/src/runtime/facade/raft-host.ts",
   "packages/raft/src/runtime/facade/replica-hook.ts",
+  "packages/raft/src/runtime/facade/backup-api.ts",
   "packages/raft/src/runtime/facade/placement-api.ts",
   "packages/raft/src/runtime/facade/route.ts",
   "packages/raft/src/runtime/facade/objects-api.ts",

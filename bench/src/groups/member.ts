@@ -115,6 +115,17 @@ const METHODS = {
     };
     await Promise.all(Array.from({ length: CREATED_TOGETHER }, work));
   },
+  /** `extraBytes` is the most by which the resident memory has exceeded that at the start. */
+  async backUp(directory: string) {
+    const before = process.memoryUsage.rss();
+    let peak = before;
+    const sampling = setInterval(() => {
+      peak = Math.max(peak, process.memoryUsage.rss());
+    }, 20);
+    const { bytes } = await host.backup(directory).finally(() => clearInterval(sampling));
+    return { bytes, extraBytes: peak - before };
+  },
+  restore: (directory: string) => host.restore(directory),
   purge: () => host.purge(),
   retire: (name: string) => host.retire(name),
   /** The metrics are much cheaper than the status, which would delay the calls. */

@@ -49,10 +49,14 @@ export type { ErrorSubject, OptionNamer, Wording } from "./runtime/api/structure
 export type { Alarm } from "./runtime/discovery/member.js";
 export type { Discover, DiscoveryOptions, ReplicaOptions } from "./runtime/discovery/options.js";
 export type { ReplicaStatus } from "./runtime/discovery/replica-host.js";
+export type { BackupCallOptions, RestoreGroupOptions } from "./runtime/facade/backup-api.js";
 export type { RetireOptions } from "./runtime/facade/placement-api.js";
 export type { CreateGroupOptions, LocateOptions, RaftHost, RaftHostOptions, RaftHostStatus } from "./runtime/facade/raft-host.js";
 export type { GroupRoute, RouteOptions } from "./runtime/facade/route.js";
 export type { BackupHead } from "./runtime/group/snapshots/backup-file.js";
+export type { ClusterRestore } from "./runtime/host/backups/backup-calls.js";
+export type { ClusterBackup } from "./runtime/host/backups/cluster-backup.js";
+export type { BackupProgress, GroupFailure } from "./runtime/host/backups/manifest.js";
 export type { GroupLocation } from "./runtime/host/locating/location.js";
 export type { PlacementOptions } from "./runtime/host/placement/options.js";
 export type { PlacementStatus, RetirementProgress, StuckGroup } from "./runtime/host/placement/status.js";

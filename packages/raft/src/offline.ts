@@ -7,6 +7,7 @@ import { createClock, createDisk, createRandom, locateFile } from "./platform/in
 import { checkFactory } from "./runtime/api/machine-factory.js";
 import { BOOLEAN, FUNCTION, numberFrom, objectOf, readOption, readOptions, STRING } from "./runtime/api/option-rules.js";
 import type { BackupSummary } from "./runtime/group/snapshots/backup-file.js";
+import { type BackupProgress, readManifest, verifyGroups } from "./runtime/host/backups/manifest.js";
 import type { Disk, StateMachine } from "./runtime/index.js";
 import { replaceFile } from "./runtime/log/replace-file.js";
 import {
@@ -180,6 +181,17 @@ export async function checkBackup(file: string, options: ProgressOptions = {}): 
   options = readOptions("checkBackup", PROGRESS, options);
   const { disk, name } = locateFile(file);
   return promised(() => readBackup(observed(disk, options), name));
+}
+
+/** @internal Verifies the directory that `host.backup` has written. Rejects with a `Refusal` if its manifest is not intact. */
+export function checkClusterBackup(directory: string, onProgress: (progress: BackupProgress) => void) {
+  const disk = createDisk(directory);
+  return promised(function* () {
+    const manifest = yield* readManifest(disk);
+    const { cluster: clusterId, takenAt, groups } = manifest;
+    const failures = yield* verifyGroups(disk, manifest, onProgress);
+    return { clusterId, takenAt, groups: groups.length, bytes: groups.reduce((sum, { bytes }) => sum + bytes, 0), failures };
+  });
 }
 
 /**

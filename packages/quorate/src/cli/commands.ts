@@ -25,7 +25,7 @@ import {
   replaceChange,
   retireSettings,
 } from "./member/settings.js";
-import { addOffline } from "./offline/commands.js";
+import { addGroupRestore, addOffline } from "./offline/commands.js";
 import { addFlags, FLAGS } from "./parsing/flags.js";
 import { notes } from "./parsing/help-notes.js";
 import { parseWhole } from "./parsing/values.js";
@@ -190,6 +190,7 @@ function addGroup(program: Command, actions: Actions, ended: (code: ExitCode) =>
     .action(async (name: string, host: string, args: MemberArgs) =>
       ended(await actions.member(rebuildSettings(name, host, args))),
     );
+  addGroupRestore(group, async (command) => ended(await actions.offline(command)));
 }
 
 function addSimulate(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {

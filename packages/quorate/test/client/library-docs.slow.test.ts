@@ -8,7 +8,6 @@ test.each(["membership.md", "disaster.md", "production.md"])("the program in %s 
   vi.stubEnv("CLUSTER_TOKEN", "restored");
   const program = examplesIn(`docs/guides/${page}`)
     // That loop needs a cluster of hosts, so restore-guide.slow.test.ts runs it.
-    .filter((example) => !example.includes("restoreGroup("))
     .join("\n")
     .replaceAll(/:740(\d)/g, (_port, position) => `:${ports[Number(position)]}`);
   expect(await runProgram(program)).toEqual(promised(program));

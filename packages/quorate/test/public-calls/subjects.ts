@@ -71,6 +71,8 @@ function ofNode(select: (node: raft.RaftNode<ReturnType<typeof counter>>) => obj
 function ofHost(select: (host: raft.RaftHost) => object) {
   return async (): Promise<Subject> => {
     const host = closedLater(await raft.openRaftHost({ ...(await memberOptions()), placement: { replicas: 1 } }));
+    const empty = join(folder(), "empty");
+    await host.backup(empty);
     const group = await host.createGroup("acme");
     await group.propose(command);
     const file = join(folder(), "acme.backup");
@@ -79,6 +81,8 @@ function ofHost(select: (host: raft.RaftHost) => object) {
       name: "acme",
       "createGroup.name": "new",
       "restoreGroup.name": "new",
+      "backup.directory": join(folder(), "backup"),
+      "restore.directory": empty,
       group: "acme",
       host: "a",
       file,

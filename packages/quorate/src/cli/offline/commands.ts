@@ -1,4 +1,5 @@
 /** Defines the offline commands, which work on backups and on the data directories of stopped nodes. */
+import { statSync } from "node:fs";
 import { type Command, Option } from "commander";
 import { addLoginOptions } from "../auth/login-options.js";
 import {
@@ -67,6 +68,16 @@ export type OfflineCommand = { readonly json?: boolean } & (
       readonly cluster: NewClusterArgs | Omit<NewClusterArgs, "name" | "address">;
       /** Replaces the default increase of a store's revision. 0 keeps the revision and the history. */
       readonly bumpRevision?: number;
+    }
+  | { readonly kind: "restoreCluster"; readonly file: string; readonly directory: string; readonly force: boolean }
+  | { readonly kind: "cancelRestore"; readonly directory: string }
+  | {
+      readonly kind: "restoreGroup";
+      readonly group: string;
+      readonly file: string;
+      readonly directory: string;
+      readonly replace: boolean;
+      readonly force: boolean;
     }
   | {
       readonly kind: "recover";
@@ -177,6 +188,9 @@ Back up a running application, and keep its 24 newest backups:
   quorate backup --data ./data --keep 24 /backups/shop
 This creates /backups/shop-TIME.backup. Once that file is verified, the cluster's oldest backups with that prefix are deleted.
 
+Back up all groups of a cluster of hosts, through any host, into a new directory:
+  quorate backup ./data /backups/monday
+
 Copy a backup out of a container:
   kubectl exec POD -- quorate backup - > shop.backup
 `;
@@ -184,12 +198,14 @@ Copy a backup out of a container:
 function addBackup(program: Command, take: Take): void {
   const backup = program
     .command("backup")
-    .description("Back up a server, a running application or the data directory of a stopped node to a file.")
+    .description(
+      "Back up a server, a running application or the data directory of a stopped node to a file, or all groups of running hosts to a directory.",
+    )
     .argument(
       "<source>",
-      "a server's client address (host:port) or a data directory; omit it with --endpoints or --data; with --check, the backup file",
+      "a server's client address (host:port) or a data directory; omit it with --endpoints or --data; with --check, the backup",
     )
-    .argument("[file]", "the backup file to create, or - for standard output; an existing file is never overwritten");
+    .argument("[file]", "the backup to create, or - for standard output; an existing backup is never overwritten");
   addSourceOptions(backup, "back up")
     .option("--group <name>", GROUP_OPTION)
     .option("--local", "back up everything that this member holds, without a quorum; it may lack acknowledged writes")
@@ -219,39 +235,72 @@ function addBackup(program: Command, take: Take): void {
     });
 }
 
+interface RestoreArgs extends JsonArgs, LeaseArgs, BumpArgs {
+  readonly name?: string;
+  readonly cluster?: string;
+  readonly data: string;
+  readonly clusterToken?: string;
+  readonly force?: true;
+  readonly cancel?: true;
+}
+
 function addRestore(program: Command, take: Take): void {
-  program
+  const restore = program
     .command("restore")
-    .description("Restore a backup as a new single-member cluster, into an empty or new directory.")
-    .argument("<file>", "a backup")
+    .description("Restore a backup file as a new single-member cluster, or the backup directory of hosts into running hosts.")
+    .argument("[file]", "a backup; omit it with --cancel")
     .option("--name <name>", "the name of the new member; required with --cluster")
     .option(
       "--cluster <member>",
       "the new member and its peer address: name=host:port; omit it for a single embedded store, or with discovery",
     )
-    .requiredOption("--data <directory>", "the new member's data directory")
+    .requiredOption("--data <directory>", "the new member's data directory, which must be empty, or that of any running host")
     .option("--cluster-token <text>", "distinguishes the new cluster from the old one (default: generated and printed)")
     .option("--bump-revision <amount>", BUMP_OPTION)
     .option("--mark-compacted", MARK_OPTION)
     .option("--leases", LEASES_OPTION)
     .option("--election-ms <ms>", ELECTION_OPTION)
+    .option("--force", "for hosts: give up the groups that the backup lacks, or whose files are damaged")
+    .option("--cancel", "for hosts: end a restore that has not finished, so that groups can be created again")
     .option("--json", JSON_OPTION)
-    .action(
-      (
-        file: string,
-        args: JsonArgs &
-          LeaseArgs &
-          BumpArgs & {
-            readonly name?: string;
-            readonly cluster?: string;
-            readonly data: string;
-            readonly clusterToken?: string;
-          },
-      ) => {
-        const cluster = { ...restoredMember(args.name, args.cluster), token: args.clusterToken ?? null, ...leasesOf(args) };
-        return take({ kind: "restore", file, directory: args.data, cluster, ...bumpOf(args), ...asJson(args) });
-      },
-    );
+    .action((file: string | undefined, args: RestoreArgs) => {
+      const common = { directory: args.data, ...asJson(args) };
+      const refuseAllBut = (allowed: string, why: string): void => {
+        const isGiven = (option: Option): boolean => restore.getOptionValueSource(option.attributeName()) === "cli";
+        const extra = restore.options.find(
+          (option) => isGiven(option) && !["--data", "--json", allowed].includes(option.long ?? ""),
+        );
+        if (extra !== undefined) throw usage(`${extra.long} does not apply ${why}: remove it`);
+      };
+      if (args.cancel === true) {
+        refuseAllBut("--cancel", "with --cancel");
+        return take({ kind: "cancelRestore", ...common });
+      }
+      if (file === undefined) throw usage("the backup is missing: specify its file or directory");
+      if (statSync(file, { throwIfNoEntry: false })?.isDirectory() === true) {
+        refuseAllBut("--force", `to ${file}, because a directory is restored into running hosts`);
+        return take({ kind: "restoreCluster", file, force: args.force === true, ...common });
+      }
+      if (args.force === true)
+        throw usage(`--force only applies to the backup of hosts, but ${file} is not a directory: remove it`);
+      const cluster = { ...restoredMember(args.name, args.cluster), token: args.clusterToken ?? null, ...leasesOf(args) };
+      return take({ kind: "restore", file, cluster, ...bumpOf(args), ...common });
+    });
+}
+
+export function addGroupRestore(parent: Command, take: Take): void {
+  parent
+    .command("restore <group> <backup>")
+    .description("Restore one group into running hosts, from its backup file or from the backup directory of all groups.")
+    .requiredOption("--data <directory>", "the data directory of any running host")
+    .option("--replace", "roll an existing group back; its writes since the backup are lost")
+    .option("--force", "with --replace: do not wait for the old group to stop; only if its quorum is permanently lost")
+    .option("--json", JSON_OPTION)
+    .action((group: string, file: string, args: Pick<RestoreArgs, "data" | "force" | "json"> & { readonly replace?: true }) => {
+      const [replace, force] = [args.replace === true, args.force === true];
+      if (force && !replace) throw usage("--force only applies to a replacement: add --replace, or remove --force");
+      return take({ kind: "restoreGroup", group, file, directory: args.data, replace, force, ...asJson(args) });
+    });
 }
 
 function restoredMember(name: string | undefined, cluster: string | undefined): Omit<NewClusterArgs, "token"> | null {

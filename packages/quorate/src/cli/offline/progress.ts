@@ -35,14 +35,17 @@ export class ProgressDisplay {
   }
 
   /** Throws if the command was interrupted. */
-  readonly onProgress = (update: Update): void => {
+  readonly onProgress = (update: Update): void => this.show(() => lineOf(update));
+
+  /** Like `onProgress`, for any line. */
+  show(line: () => string): void {
     if (this.#interruption !== null) throw this.#interruption;
     const { isTerminal, showProgress } = this.#host;
     if (this.#now() - this.#shownAt < (isTerminal ? REDRAW_MS : LOG_MS)) return;
     this.#shownAt = this.#now();
     this.#isOnScreen = isTerminal;
-    showProgress(lineOf(update));
-  };
+    showProgress(line());
+  }
 
   /** For the library's functions. */
   readonly options = { onProgress: this.onProgress };

@@ -30,10 +30,11 @@ import { acceptAsIs } from "../../server/restored-as-is.js";
 import { CommandFailure, type ExitCode, isExpected, messageOf, usage } from "../failure.js";
 import { printable } from "../output/table.js";
 import { deleteAbandoned, deleteOlder, nextInSeries, readHead } from "./backup-series.js";
+import { backUpCluster, cancelRestore, checkCluster, isOfCluster, restoreCluster, restoreGroup } from "./cluster.js";
 import { type NewClusterArgs, type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
 import { blobsOf, download } from "./download.js";
 import { backupFacts, type CreatedCluster, clusterFacts, verifyFacts } from "./facts.js";
-import { refuseBackupAsDirectory, refuseUnlessBackup } from "./file-kind.js";
+import { kindOf, refuseBackupAsDirectory, refuseUnlessBackup } from "./file-kind.js";
 import { type OfflineHost, report } from "./host.js";
 import { refuseIfLed } from "./leader-check.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
@@ -63,10 +64,19 @@ async function perform(command: OfflineCommand, host: OfflineHost): Promise<Exit
       return inspect(command, host);
     case "verify":
       return verify(command, host);
-    case "backup":
-      return (command.file === STANDARD_OUTPUT ? backUpToOutput : backUp)(await attachedIfLive(command), host);
+    case "backup": {
+      const attached = await attachedIfLive(command);
+      if (isOfCluster(attached)) return backUpCluster(attached, host);
+      return (command.file === STANDARD_OUTPUT ? backUpToOutput : backUp)(attached, host);
+    }
     case "check":
-      return check(command, host);
+      return (kindOf(command.file) === "directory" ? checkCluster : check)(command, host);
+    case "restoreCluster":
+      return restoreCluster(command, host);
+    case "cancelRestore":
+      return cancelRestore(command, host);
+    case "restoreGroup":
+      return restoreGroup(command, host);
     case "restore":
       return restore(command, host);
     case "recover":

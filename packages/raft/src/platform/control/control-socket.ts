@@ -11,8 +11,9 @@ import { invalid, shown } from "../../runtime/api/given-options.js";
 import type { RaftNodeOptions } from "../../runtime/index.js";
 import type { Disk } from "../../runtime/ports.js";
 import type { WriteLog } from "../log/event-log.js";
+import { callForBackup } from "./backups.js";
 import { serveConnection } from "./connection.js";
-import { CONTROL_SOCKET, type ControlRequest, type Description } from "./protocol.js";
+import { BACKUP_METHODS, CONTROL_SOCKET, type ControlRequest, type Description } from "./protocol.js";
 import { type ControlCall, callNode } from "./service.js";
 import { type LocalListener, listenAt } from "./socket-file.js";
 import type { Target } from "./targets.js";
@@ -116,6 +117,8 @@ async function execute(
       throw invalid("only a host with many groups can rebuild a replica: use quorate member replace");
     return target.host.rebuildReplica(String(args?.[0]), String(args?.[1]), { ...request.options, signal: call.signal });
   }
+  const backupMethod = BACKUP_METHODS.find((each) => each === method);
+  if (backupMethod !== undefined) return callForBackup(target.host, backupMethod, request, call);
   return callNode(target.node, request, call, () =>
     invalid(`the application's version of @quorate/raft does not support ${shown(method)}: upgrade it`),
   );

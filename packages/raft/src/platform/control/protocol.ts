@@ -9,6 +9,7 @@ import type { LeaderHint, Outcome, Retry } from "../../runtime/api/errors.js";
 import type { NodeStatus, PeerStatus } from "../../runtime/api/node.js";
 import type { ErrorSubject } from "../../runtime/api/structured-error.js";
 import type { RaftHostStatus } from "../../runtime/facade/raft-host.js";
+import type { GroupFailure } from "../../runtime/host/backups/manifest.js";
 import type { PlacementStatus } from "../../runtime/host/placement/status.js";
 
 /**
@@ -20,8 +21,18 @@ export const CONTROL_SOCKET = "lock.0";
 export const MEMBERSHIP_METHODS = ["add", "remove", "replace", "promote", "demote", "readdress", "cancel", "wait"] as const;
 export type MembershipMethod = (typeof MEMBERSHIP_METHODS)[number];
 
+/** The first two are `host.backup` and `host.restore`. `restoreGroup` returns the group's `voters`. */
+export const BACKUP_METHODS = ["backupCluster", "restoreCluster", "cancelRestore", "restoreGroup"] as const;
+export type BackupMethod = (typeof BACKUP_METHODS)[number];
+
+/** Takes the place of the result if some groups could not be handled, because an error carries no list. */
+export interface GroupsFailed {
+  readonly message: string;
+  readonly failures: readonly GroupFailure[];
+}
+
 export interface ControlRequest<
-  Extra extends string = "describe" | "readiness" | "retire" | "cancelRetirement" | "rebuildReplica",
+  Extra extends string = "describe" | "readiness" | "retire" | "cancelRetirement" | "rebuildReplica" | BackupMethod,
 > {
   /**
    * `describe` returns a `Description`. If it gets a timeout, a host also locates the groups of which it is not a member. `readiness`

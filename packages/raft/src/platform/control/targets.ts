@@ -25,7 +25,7 @@ export interface Target {
   readiness(timeoutMs: number): NodeReadiness | Promise<NodeReadiness>;
   details?(locateMs: number): Details | Promise<Details>;
   /** Only for a whole host. */
-  readonly host?: Pick<RaftHost, "retire" | "cancelRetirement" | "rebuildReplica">;
+  readonly host?: RaftHost;
 }
 
 export function nodeTarget(node: RaftNode, group?: string): Target {
@@ -52,7 +52,7 @@ export function hostTarget(host: RaftHost, root: RaftNode, inner: GroupHost<Stat
     return nodeTarget(node);
   }
   const backup = (): never => {
-    throw invalid("a host is backed up one group at a time: add --group with a name that quorate status lists");
+    throw invalid("this is a host with many groups: add --group, or upgrade the quorate command to back up all of them");
   };
   const details = async (locateMs: number): Promise<Details> => ({
     groups: await describeGroups(host, inner, locateMs),

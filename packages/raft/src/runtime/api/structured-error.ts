@@ -28,6 +28,8 @@ export type ErrorReason =
   | "clusterFull"
   /** An object, or a group with a name of more than 64 bytes, cannot be created until every host has been upgraded. */
   | "upgradePending"
+  /** A backup or a restore could not handle some groups. `value` lists them all, each with its `name` and `reason`. */
+  | "groupsFailed"
   /** The host is not a member of the group. `host.locate` finds the hosts that are. */
   | "noReplica"
   /** Removing a host would leave groups without a quorum. Their names are in `value`. */

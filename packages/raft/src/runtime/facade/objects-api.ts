@@ -4,9 +4,10 @@ import { shown } from "../api/given-options.js";
 import type { RaftNode } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { deadline, submitRead } from "../group/requests.js";
+import { deadline } from "../group/requests.js";
 import type { GroupHost } from "../host/group-host.js";
 import { msUntil } from "../host/host-view.js";
+import { readOnceRestored } from "../host/list/restore-waits.js";
 import type { GroupLocation } from "../host/locating/location.js";
 import { groupOfObject, nameOfObject, nameTaken, noSuchObject } from "../host/objects/names.js";
 import { promised } from "./promised.js";
@@ -46,7 +47,7 @@ function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<
   async function list(options?: RequestOptions): Promise<string[]> {
     const { timeoutMs, signal } = optionsOf("list", options);
     const names = await promised<string[]>(root, signal, (settle) =>
-      submitRead(root, "linearizable", timeoutMs, (error, groups) => {
+      readOnceRestored(root, "", deadline(root, timeoutMs), (error, groups) => {
         const records = groups && [...groups.groups, ...groups.removing.values()];
         settle(error, records?.filter((record) => record.kind === kind).map(nameOfObject) ?? null);
       }),
@@ -58,7 +59,7 @@ function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<
   function existing(name: string, { timeoutMs, signal }: RequestOptions): Promise<string> {
     const object = groupOfObject(kind, name);
     return promised<string>(root, signal, (settle) =>
-      submitRead(root, "linearizable", timeoutMs, (error, groups) => {
+      readOnceRestored(root, object.name, deadline(root, timeoutMs), (error, groups) => {
         const record = groups?.find(object.name) ?? groups?.findRemoving(object.name) ?? null;
         if (record === null) settle(error ?? noSuchObject(object), null);
         else if (record.kind === kind) settle(null, record.name);

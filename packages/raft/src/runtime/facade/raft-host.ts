@@ -13,9 +13,10 @@ import { checkGroupName, checkNodeOptions, HOST_OPTION_NAMES, NEEDED } from "../
 import type { PurgeOptions, PurgeResult } from "../api/purge.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
-import { unexplained } from "../group/outcomes.js";
 import { hostMetricsOf } from "../group/status/metrics.js";
 import { roleOf } from "../group/status/status.js";
+import type { ClusterRestore } from "../host/backups/backup-calls.js";
+import type { ClusterBackup } from "../host/backups/cluster-backup.js";
 import { GroupHost, type GroupHostOptions } from "../host/group-host.js";
 import type { HoldWeakly } from "../host/lifecycle/foreign-nodes.js";
 import type { HostedGroup } from "../host/lifecycle/local-groups.js";
@@ -25,9 +26,8 @@ import type { GroupLocation } from "../host/locating/location.js";
 import { placementMetricsOf } from "../host/placement/metrics.js";
 import { type PlacementOptions, readPlacement } from "../host/placement/options.js";
 import type { PlacementStatus } from "../host/placement/status.js";
-import { stateInBackup } from "../offline/backup.js";
-import { contextsOf, type Disk, type Ports } from "../ports.js";
-import { runTask, type Task } from "../task.js";
+import { contextsOf, type Ports } from "../ports.js";
+import { type BackupCallOptions, backupApi, type LocateFile, type RestoreGroupOptions } from "./backup-api.js";
 import { membershipApi } from "./membership-api.js";
 import { createNodeApi, nodeApiWith } from "./node-api.js";
 import { type KindPort, objectsApi } from "./objects-api.js";
@@ -135,23 +135,53 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
    * ```
    */
   readonly objects: HostObjects<Kinds>;
-  /** Creates a group unless one with this name exists, and resolves with the group's node on this host. It waits for a removal of that name. */
+  /** Creates a group unless one with this name exists, and resolves with the group's node on this host. It waits for a removal or a restore of that name. */
   createGroup(name: string, options?: CreateGroupOptions): Promise<RaftNode<Machine>>;
   /**
-   * Creates a group from a backup file, with a new `id` and with this host as its only voter, and resolves once the group serves. If
-   * the call is interrupted, the group stays without a leader until you repeat the call on the same host. Rejects with the reason
-   * `groupExists` if the name is in use, and with a `Refusal` if the file is not an intact backup. If `removeGroup` or `close`
-   * interrupts it, it rejects with a `RaftError`, which has the reason `groupNotFound` in the first case.
+   * Saves every group into a directory of this host's machine, while the groups serve. The backup has every write that was acknowledged
+   * before the call, but each group is saved at its own moment. A complete backup is never overwritten. If some groups cannot be
+   * saved, it saves the others, and rejects with the reason `groupsFailed`. You can repeat a call that has failed or was interrupted.
    *
-   * With `placement`, the cluster adds the other voters, and may move the group off this host. The call then resolves once the group has
-   * all its voters, and rejects with the outcome `executed` if they cannot be added. A retiring host refuses the call.
+   * `local` needs no quorum, and takes each group from its most up-to-date running replica, which may lack acknowledged writes.
    *
    * ```ts
-   * const orders = await host.restoreGroup("orders", "orders.backup");
-   * await orders.membership.add(otherHosts); // only without placement
+   * const { groups } = await host.backup("backups/monday");
    * ```
    */
-  restoreGroup(name: string, file: string): Promise<RaftNode<Machine>>;
+  backup(directory: string, options?: BackupCallOptions & { readonly local?: boolean }): Promise<ClusterBackup>;
+  /**
+   * Restores all groups of a `backup`, and resolves once they serve. Until it has finished, nobody else can create groups, and calls
+   * to missing groups wait. If it is interrupted, or rejects with the reason `groupsFailed`, repeat it on any host.
+   *
+   * It changes nothing if a group with one of the names exists (`groupExists`), or if the backup is damaged or incomplete (a
+   * `Refusal`). `force` gives up the groups that the backup lacks, and restores the others.
+   *
+   * ```ts
+   * await host.restore("backups/monday", { onProgress: ({ done, groups }) => console.log(done, "of", groups) });
+   * ```
+   */
+  restore(directory: string, options?: BackupCallOptions & { readonly force?: boolean }): Promise<ClusterRestore>;
+  /**
+   * Ends a `restore` that has not finished, so that groups can be created again. The groups that it has restored remain.
+   *
+   * ```ts
+   * await host.cancelRestore();
+   * ```
+   */
+  cancelRestore(): Promise<void>;
+  /**
+   * Restores one group, with a new `id`, from its backup file or from the directory of a `backup`, and resolves once it serves. The
+   * group appears only once all its voters have stored the backup, so an interrupted call can be repeated on any host. Rejects with the
+   * reason `groupExists` if the name is in use, and with a `Refusal` if the backup is not intact, or is that of another kind of object.
+   *
+   * `replace` rolls an existing group back. That group serves until its replacement is stored, and routed calls then wait for the
+   * replacement. Without `placement`, a replacement keeps the voters, and a new group from a file has this host as its only voter.
+   *
+   * ```ts
+   * await host.restoreGroup("orders", "backups/monday", { replace: true });
+   * ```
+   */
+  restoreGroup(name: string, file: string, options?: RestoreGroupOptions): Promise<RaftNode<Machine>>;
   /**
    * Removes a group with its log and snapshots from all hosts, and frees its name. Resolves once so many of its voters have stopped
    * that it can no longer acknowledge a write or serve a lease read. A timeout names the hosts that it is waiting for. A removal that
@@ -348,7 +378,7 @@ const UNWRAPPED: ApiWrappers = { node: (node) => node, kind: (port) => port };
  */
 export function createHostApi<Machine extends StateMachine, Kinds extends ObjectKinds = Record<never, never>>(
   host: GroupHost<Machine>,
-  locate?: (file: string) => { readonly disk: Disk; readonly name: string },
+  locate?: LocateFile,
   onMistake?: (message: string) => void,
   wrappers = UNWRAPPED,
 ): RaftHost<Machine, Kinds> {
@@ -405,25 +435,9 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
     return reason === null ? { ready: true, reason } : { ready: false, reason };
   }
 
-  function* restore(name: string, file: string): Task<RaftNode<Machine>> {
-    readOption("the name", STRING, name);
-    const backup = typeof file === "string" ? locate?.(file) : undefined;
-    if (backup === undefined) throw invalid(`file is ${shown(file)}: it must be the path of a backup`);
-    const { state } = yield* stateInBackup(backup.disk, backup.name);
-    return apiOf(yield* host.restore(name, state));
-  }
-
   return {
     createGroup: async (name, options) => apiOf(await createGroup(host, name, options)),
-    restoreGroup: (name, file) =>
-      new Promise((resolve, reject) =>
-        detached(() =>
-          runTask(
-            () => restore(name, file),
-            (error, node) => (node === null ? reject(error ?? unexplained()) : resolve(node)),
-          ),
-        ),
-      ),
+    ...backupApi(host, locate, apiOf),
     removeGroup: async (name, options) => {
       checkGroupName(name);
       const { timeoutMs, signal, force } = optionsOf("removeGroup", options);

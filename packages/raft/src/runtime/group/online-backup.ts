@@ -26,7 +26,11 @@ export interface BackupSource {
 
 type Opened = (error: Error | null, source: BackupSource | null) => void;
 type Source = RequestTarget &
-  Pick<GroupContext, "hostProcess"> & { readonly storage: NodeStorage | null; lastBackupAt: number | null };
+  Pick<GroupContext, "hostProcess"> & {
+    readonly storage: NodeStorage | null;
+    readonly kind: string | undefined;
+    lastBackupAt: number | null;
+  };
 
 export function openBackup(group: Source, takenAt: string, opened: Opened, isLocal: boolean): void {
   const completed = (): void => {
@@ -43,7 +47,7 @@ export function openBackup(group: Source, takenAt: string, opened: Opened, isLoc
       if (tail === null) return opened(asRaftError(new Error("the log was compacted meanwhile; take the backup again")), null);
       const { files, incarnation } = storage;
       const { clusterId } = hostProcess;
-      const head = { clusterId, name: options.id, incarnation, takenAt, snapshot, term: raft.currentTerm };
+      const head = { clusterId, name: options.id, incarnation, takenAt, snapshot, term: raft.currentTerm, kind: group.kind };
       const { next, close } = sourceOf(files, snapshots, head, tail, completed);
       opened(null, { next: (done) => (group.removal === null ? next(done) : done(group.removal, null)), close });
     };

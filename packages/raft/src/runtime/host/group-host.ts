@@ -14,18 +14,22 @@ import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
 import type { NodeEvent } from "../api/node.js";
+import { DAY_MS } from "../api/node-call-options.js";
 import type { KindHooks } from "../api/object-kinds.js";
 import type { NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { Group, type HostServices } from "../group/group.js";
 import type { GiveUp, Settle } from "../group/outcomes.js";
-import { type SubmitChange, submitChange, submitRead } from "../group/requests.js";
+import { deadline, type SubmitChange, submitChange, submitRead } from "../group/requests.js";
 import { GROUP } from "../log/group-log.js";
 import type { Ports } from "../ports.js";
 import type { Directory } from "../process/data-directory.js";
 import { type HostParts, ProcessResources } from "../process/process-resources.js";
 import { OneByOne, perform, runTask, type Task, together } from "../task.js";
 import type { GroupReport, HostNote } from "../wire/notes.js";
+import { BackupCalls } from "./backups/backup-calls.js";
+import { jobsOf } from "./backups/jobs.js";
+import { Transfers } from "./backups/transfers.js";
 import { ConfirmedLeaders } from "./departures/confirmed-leaders.js";
 import { Farewell } from "./departures/farewell.js";
 import { HostRemoval } from "./departures/host-removal.js";
@@ -49,7 +53,6 @@ import { RemovalMarkers } from "./lifecycle/removal-markers.js";
 import { Capacity } from "./list/capacity.js";
 import { GroupCalls } from "./list/group-calls.js";
 import { GroupList } from "./list/group-list.js";
-import { GroupRestorer } from "./list/group-restorer.js";
 import { RemovalConfirmations } from "./list/removal-confirmations.js";
 import { Removals } from "./list/removals.js";
 import { GroupLocator } from "./locating/group-locator.js";
@@ -104,6 +107,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly routing: Routing;
   readonly placer: Placer;
   readonly rebuilds: RebuildCalls;
+  readonly transfers: Transfers;
+  readonly backups: BackupCalls;
   readonly formats: FormatGate;
   readonly leaders: ConfirmedLeaders;
   readonly guard: MarkGuard;
@@ -123,7 +128,6 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly #removals: Removals;
   readonly #reconciler: Reconciler<Machine>;
   readonly #calls: GroupCalls<Machine>;
-  readonly #restorer: GroupRestorer<Machine>;
   readonly #rebuildSteps: RebuildSteps<Machine>;
   readonly #warnings: HostWarnings;
   /** Null until group 0 has started. */
@@ -174,6 +178,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       clock,
       disk,
       onRemoved,
+      endFills: (isMeant) => this.transfers.endFills(isMeant),
       onStopped: () => this.#removals.stopped(),
     });
     const removals = new Removals(root, this.#reconciler.stops);
@@ -193,7 +198,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
     this.placer = placer;
     this.#calls = new GroupCalls({ root, local, formats: this.formats, removals, confirmations, capacity, placer });
-    this.#restorer = new GroupRestorer({ root, local, calls: this.#calls, reconciler: this.#reconciler, placer, directory });
+    const newNode = (record: GroupRecord): Group => this.#newNode(record, true);
+    const transfers = new Transfers(root, jobsOf({ root, local, phases, reserve, directory, newNode }));
+    this.transfers = transfers;
+    this.backups = new BackupCalls(this, { root, formats: this.formats, calls: this.#calls, capacity, placer, transfers });
     this.#rebuildSteps = new RebuildSteps({ root, local, phases, failureOf: (group) => this.#reconciler.failureOf(group) });
     this.rebuilds = new RebuildCalls({ root, formats: this.formats, steps: this.#rebuildSteps });
     this.#warnings = new HostWarnings(this);
@@ -270,11 +278,14 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     else if (note.kind === "placement") this.placer.announcements.received(from, note);
     else if (note.kind === "exclusionQuery" || note.kind === "excluded") this.#reconciler.exclusions.received(from, note);
     else if (note.kind === "rebuildQuery" || note.kind === "rebuildResponse") this.rebuilds.received(from, note);
+    else if (note.kind === "transferRequest" || note.kind === "transferReply") this.transfers.received(from, note);
     else this.surveys.received(from, note);
   }
 
   #warningsOfHost(): readonly string[] {
-    return [this.placer.warning, this.#objectionToChange, ...this.#removals.warnings].filter((warning) => warning !== null);
+    return [this.placer.warning, this.backups.warning, this.#objectionToChange, ...this.#removals.warnings].filter(
+      (warning) => warning !== null,
+    );
   }
 
   get #objectionToChange(): string | null {
@@ -311,6 +322,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     started.balancer?.tick();
     this.#reconciler.tick();
     this.#removals.tick();
+    this.transfers.tick();
+    this.backups.tick();
     this.#confirmations.tick();
     this.locator.tick();
     this.#readiness?.tick();
@@ -465,7 +478,11 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     settle: Settle<GroupLocation | "absent">,
   ): GiveUp | null =>
     locateByName({ root: this.root, local: this.#local, locator: this.locator }, { name, refresh, timeoutMs }, settle);
-  readonly restore: GroupRestorer<Machine>["restore"] = (...request) => this.#restorer.restore(...request);
+
+  /** Settles with a listed group's node, once that is open. */
+  whenOpen(group: number, settle: Settle<HostedGroup<Machine>>): void {
+    this.#local.waiters.whenOpen(group, deadline(this.root, DAY_MS), "executed", settle);
+  }
 
   /** Closes all groups, transferring leadership first if requested, and then closes the shared resources. */
   close(done: () => void, handsOver = false): void {
@@ -478,9 +495,12 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.#ports.disk.waitForDescriptors?.(false);
     this.#local.close();
     this.routing.beginClosing();
+    this.backups.close();
+    this.transfers.close();
     const closeGroups = (): Task<void> => this.#closeGroups(handsOver);
     const finishWrites = (): Task<void> => perform((finished) => this.#reconciler.close(() => finished(null)));
-    this.#stops.run(() => together([closeGroups, finishWrites]), done);
+    const endFills = (): Task<void> => this.transfers.endFills(() => true);
+    this.#stops.run(() => together([closeGroups, finishWrites, endFills]), done);
   }
 
   *#closeGroups(handsOver: boolean): Task<void> {

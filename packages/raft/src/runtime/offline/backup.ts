@@ -1,13 +1,21 @@
 /** Backs up a stopped node's data directory, verifies backups, and restores them. */
 
 import { decoding } from "../../core/bytes.js";
-import type { Entry, Index } from "../../core/types.js";
+import { type Entry, type Index, NO_POSITION } from "../../core/types.js";
 import { hexadecimal } from "../cluster-id.js";
-import { type BackupContent, BackupReader, type BackupSummary, BackupWriter } from "../group/snapshots/backup-file.js";
+import {
+  type BackupContent,
+  type BackupHead,
+  BackupReader,
+  type BackupSummary,
+  BackupWriter,
+  type SavedState,
+} from "../group/snapshots/backup-file.js";
+import { readGroupFile } from "../host/lifecycle/group-files.js";
 import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
 import { ifThere, readExactly, sizeOf, withFile } from "../log/read.js";
-import type { Disk, Ports } from "../ports.js";
+import { type Disk, DiskError, type Ports } from "../ports.js";
 import { perform, type Task } from "../task.js";
 import { createFresh, lockedFresh, type SourceState } from "./fresh-directory.js";
 import { createTemporary, publish } from "./new-file.js";
@@ -52,24 +60,33 @@ export interface DirectoryBackup extends BackupSummary {
 /** @internal Writes a backup to a new file, which gets its final name only after it has been synced and verified. */
 export function* backUpDirectory(disk: Disk, target: Disk, path: string, options: BackupOptions): Task<DirectoryBackup> {
   return yield* lookingAt(disk, function* () {
-    const { owner, state, ...remarks } = yield* stateInDirectory(disk, options);
-    const fill: Fill = function* (put) {
-      const writer = new BackupWriter();
-      const snapshot = state.snapshot?.position ?? { index: 0, term: 0 };
-      yield* put(writer.head({ ...owner, takenAt: options.takenAt, snapshot, term: state.term }));
-      if (state.snapshot !== null) yield* state.snapshot.body((bytes) => put(writer.snapshot(bytes)));
-      for (const entry of state.entries) yield* put(writer.entry(entry));
-      yield* put(writer.end(state.last));
-    };
+    const { owner, state, kind, ...remarks } = yield* stateInDirectory(disk, options);
+    const fill = encodeBackup({ ...owner, takenAt: options.takenAt, kind }, state);
     return { ...(yield* writeBackup(target, path, fill, options.nonce)), ...remarks };
   });
+}
+
+export function encodeBackup(source: Omit<BackupHead, "snapshot" | "term">, state: SavedState): Fill {
+  return function* (put) {
+    const writer = new BackupWriter();
+    yield* put(writer.head({ ...source, snapshot: state.snapshot?.position ?? NO_POSITION, term: state.term }));
+    if (state.snapshot !== null) yield* state.snapshot.body((bytes) => put(writer.snapshot(bytes)));
+    for (const entry of state.entries) yield* put(writer.entry(entry));
+    yield* put(writer.end(state.last));
+  };
 }
 
 /** The state that a backup of a directory contains. The caller holds the lock until it has read the snapshot. */
 export function* stateInDirectory(
   disk: Disk,
   options: Pick<BackupOptions, "uncommitted" | "group">,
-): Task<Pick<DirectoryBackup, "leftOut" | "warning"> & { readonly owner: Owner; readonly state: SourceState }> {
+): Task<
+  Pick<DirectoryBackup, "leftOut" | "warning"> & {
+    readonly owner: Owner;
+    readonly state: SourceState;
+    readonly kind: string | undefined;
+  }
+> {
   yield* checkNotSwapping(disk);
   const found = yield* scanDirectory(disk, () => true, options.group);
   const committed = Math.max(found.hardState.commitIndex, newestIntact(found.snapshots)?.lastIncludedIndex ?? 0);
@@ -84,7 +101,18 @@ export function* stateInDirectory(
   if (owner === null) throw new Refusal(`${disk.location} contains no node data: there is nothing to back up`);
   const leftOut = endOf(found) > state.last.index ? { first: state.last.index + 1, last: endOf(found) } : null;
   const warning = yield* warningOfStaleCopy(disk, found);
-  return { owner, state, leftOut, ...(warning === null ? {} : { warning }) };
+  const kind = found.group === GROUP ? undefined : yield* kindIn(disk, found.group);
+  return { owner, state, kind, leftOut, ...(warning === null ? {} : { warning }) };
+}
+
+/** A damaged file must not prevent a backup. */
+function* kindIn(disk: Disk, group: number): Task<string | undefined> {
+  try {
+    return (yield* readGroupFile(disk, group)).record.kind;
+  } catch (error) {
+    if (error instanceof DiskError) throw error;
+    return undefined;
+  }
 }
 
 /**
@@ -170,10 +198,10 @@ export function* readBackup(disk: Disk, path: string, content: BackupContent = {
   return checked(() => reader.finish());
 }
 
-function* forEachChunk(disk: Disk, path: string, each: (bytes: Uint8Array) => Task<void>): Task<void> {
+export function* forEachChunk(disk: Disk, path: string, each: (bytes: Uint8Array) => Task<void>, max = READ_BYTES): Task<void> {
   yield* withFile(disk, path, function* (file) {
     const size = yield* sizeOf(file);
-    for (let at = 0; at < size; at += READ_BYTES) yield* each(yield* readExactly(file, at, Math.min(READ_BYTES, size - at)));
+    for (let at = 0; at < size; at += max) yield* each(yield* readExactly(file, at, Math.min(max, size - at)));
   });
 }
 

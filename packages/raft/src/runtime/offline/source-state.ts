@@ -70,7 +70,7 @@ export function checkSource(found: ScannedDirectory): void {
   const { location, group, isHost, start, configurations } = found;
   if (group === GROUP && isHost)
     throw new Refusal(
-      `${location} belongs to a host, whose groups are recovered one by one: list them with quorate log verify, save each with quorate backup --group NAME --uncommitted, or with node.backup({ local: true }) while the host runs, and pass the files to host.restoreGroup (docs/guides/disaster.md)`,
+      `${location} belongs to a host, whose groups are restored into new hosts: start it, and save them all with quorate backup --local. If it cannot start, list them with quorate log verify, and save each with quorate backup --group NAME --uncommitted (docs/guides/disaster.md)`,
     );
   if (baseOf(found).index >= start.index) {
     const latest = configurations.at(-1)?.configuration;

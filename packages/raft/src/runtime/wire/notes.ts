@@ -184,6 +184,32 @@ export type PurgeNote =
   | { readonly kind: "purgeRequest"; readonly requestId: number }
   | { readonly kind: "purgeResponse"; readonly requestId: number; readonly findings: readonly PurgeFinding[] | null };
 
+/** What a transfer does with its group (host/backups/jobs.ts). */
+export const TRANSFER_JOBS = ["backup", "localBackup", "fill", "fillAndLoad", "serve"] as const;
+export type TransferJob = (typeof TRANSFER_JOBS)[number];
+
+/** One step of a transfer (host/backups/transfers.ts). Its chunks are numbered from 1, and a ping repeats the latest number. */
+export interface TransferRequest {
+  readonly kind: "transferRequest";
+  readonly requestId: number;
+  readonly sequence: number;
+  readonly job: TransferJob;
+  readonly subject: number;
+  readonly step: "chunk" | "ping" | "cancel";
+  readonly data: Uint8Array;
+}
+
+export interface TransferReply {
+  readonly kind: "transferReply";
+  readonly requestId: number;
+  readonly sequence: number;
+  /** `busy` only responds to a ping. With `failed`, the data is the reason. */
+  readonly status: "more" | "done" | "busy" | "failed";
+  readonly data: Uint8Array;
+}
+
+export type TransferNote = TransferRequest | TransferReply;
+
 /** The notes that only hosts exchange. */
 export type HostNote =
   | SurveyNote
@@ -192,6 +218,7 @@ export type HostNote =
   | FarewellNote
   | ExclusionNote
   | RebuildNote
+  | TransferNote
   /** The sender's directory is marked against release 0.13.0 (host/format-gate.ts). */
   | { readonly kind: "marked" }
   /** The sender will never again serve a group that was removed at or before this index of the group list. */

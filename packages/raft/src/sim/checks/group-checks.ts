@@ -1,6 +1,5 @@
 /** Puts one group of a simulated host under the checks of a single group: Raft's rules, the reference model and persistent state. */
 import type { Configuration, MemberId, Message, Output, Raft, RaftStart } from "../../core/index.js";
-import { standInFor } from "../../runtime/host/list/stand-in.js";
 import type { NodeEvent } from "../../runtime/index.js";
 import type { Observer } from "../cluster.js";
 import type { VirtualClock } from "../ports/virtual-clock.js";
@@ -16,8 +15,12 @@ export class GroupChecks {
   readonly #reference = new Reference();
   /** Each host's latest core. */
   readonly #cores = new Map<string, Raft>();
-  /** Set while the group is being restored: the member whose log will hold the backup. */
-  #restorer: MemberId | null = null;
+  /** True once a host has begun to fill the group from a backup. */
+  isRestored = false;
+  /** The initial member of a restored group that is starting for the first time. */
+  #filled: MemberId | null = null;
+  /** What the first of them has started with. */
+  #backup: string | null = null;
 
   constructor(complain: (text: string) => never) {
     this.#complain = complain;
@@ -40,12 +43,12 @@ export class GroupChecks {
       this.#record({ type: "stop", node: previous.id, forGood: isWiped });
       if (isWiped) this.#observer.wiped?.(host);
     }
+    if (this.isRestored && previous === undefined && founding?.voters.includes(start.id) === true) this.#filled = start.id;
     const raft = new SteppedRaft(start, (record) => clock.isAlive && this.#record(record));
     raft.onStep = (output) => {
       stepped(output);
       if (clock.isAlive) this.#observer.stepped?.(host);
     };
-    if (previous === undefined && isRestorer(raft.id, founding)) this.#restorer = raft.id;
     this.#cores.set(host, raft);
     this.#observer.started?.(host, raft);
     this.#observer.opened?.(host, raft);
@@ -62,20 +65,18 @@ export class GroupChecks {
   }
 
   #record(record: TraceRecord): void {
-    const isRestored =
-      record.type === "start" && record.node === this.#restorer && record.logStart.index + record.entries.length > 0;
+    const isRestored = record.type === "start" && record.node === this.#filled;
     if (isRestored) {
-      this.#restorer = null;
-      this.#rules.restoredAt = record.entries.at(-1)?.index ?? 0;
+      this.#filled = null;
+      const last = record.logStart.index + record.entries.length;
+      const backup = `term ${record.currentTerm} and the entries up to ${last}`;
+      this.#backup ??= backup;
+      if (last === 0 || backup !== this.#backup)
+        this.#complain(`${record.node} starts a restored group with ${backup}, but every initial member must have the backup`);
     }
     const refusal = isRestored ? this.#reference.acceptRestored(record) : this.#reference.accept(record);
     if (refusal !== null) this.#complain(`the reference model rejects a step: ${refusal}`);
   }
-}
-
-/** Whether the group was created with the stand-in for this member. */
-function isRestorer(id: MemberId, founding: Configuration | null): boolean {
-  return founding?.members.some((member) => member.id === standInFor({ ...member, id }).voters[0]) === true;
 }
 
 /** Reports its own steps, because checking all of a host's groups after each step of the host would take quadratic time. */

@@ -38,6 +38,11 @@ export class HostChecks {
     const newRaft = (group: number, start: RaftStart): Raft =>
       this.#of(group).newRaft(name, clock, start, host.nodeOf(group)?.founding ?? null, (output) => stepped?.(group, output));
     const host = createGroupHost(options, () => ports, undefined, newRaft);
+    const open = host.transfers.open.bind(host.transfers);
+    host.transfers.open = (to, job, group, cancellation) => {
+      if (job === "fillAndLoad") this.#of(group).isRestored = true;
+      return open(to, job, group, cancellation);
+    };
     host.onGroupEvent = (record, event) => {
       happened(record, event);
       if (clock.isAlive) this.#groups.get(record.group)?.event(name, event);

@@ -80,11 +80,6 @@ export class RaftRules {
   readonly #nodes = new Map<string, NodeView>();
   /** The same by member id: a node that was wiped and joined again has a new one. */
   readonly #byId = new Map<MemberId, NodeView>();
-  /**
-   * In a cluster that was restored from a backup, the index of its first configuration. That is not a membership change: it is
-   * committed from the start, and the stand-in before it never votes (runtime/host/list/stand-in.ts).
-   */
-  restoredAt: Index = 0;
 
   constructor(complain: (text: string) => never) {
     this.#complain = complain;
@@ -320,11 +315,7 @@ export class RaftRules {
     for (const id of matchIndex.keys()) if (!now.configuration.members.some((member) => member.id === id)) matchIndex.delete(id);
     // Truncated, or replaced by a snapshot: no configuration was appended after the one before.
     if (index <= before.index || index <= raft.logStart.index) return;
-    if (
-      before.configuration.voters.length > 0 &&
-      index !== this.restoredAt &&
-      !quorumsMeet(before.configuration, now.configuration)
-    )
+    if (before.configuration.voters.length > 0 && !quorumsMeet(before.configuration, now.configuration))
       this.#complain(`${name} has a configuration at ${index} whose quorums may not overlap with those of the previous one`);
     if (raft.role === "leader" && raft.termAt(index) === raft.currentTerm && before.index > raft.commitIndex)
       this.#complain(`${name} has appended a configuration at ${index} while the one at ${before.index} is not committed`);

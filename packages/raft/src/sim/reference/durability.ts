@@ -131,24 +131,22 @@ export function start(cluster: Cluster, record: StartRecord): void {
   restoreServer(cluster, record, log, server);
 }
 
-/**
- * A cluster that is restored from a backup begins with a committed log, which none of its leaders created. That is allowed only
- * once, and before the first election.
- */
+/** A cluster that is restored from a backup begins with a committed log, which none of its leaders created. */
 export function startFromBackup(cluster: Cluster, record: StartRecord): void {
+  if (cluster.configurations.length === 0) adoptHistory(cluster, record);
+  restoreServer(cluster, record, logOf(cluster, record), serverOf(cluster, record.node));
+}
+
+function adoptHistory(cluster: Cluster, record: StartRecord): void {
   const { committed, knownEntries } = cluster;
-  if (cluster.lastTermWithLeader > 0 || committed.lastIndex > 0)
-    refuse("freshStart", `${record.node} starts from a backup, but its cluster already has a history`);
   cluster.configurations.push({ index: record.snapshot.configurationIndex, configuration: record.snapshot.configuration });
   committed.restart(record.logStart);
   knownEntries.forget(record.logStart.index);
-  for (const { index, term, configuration } of record.entries) {
+  for (const { index, term } of record.entries) {
     knownEntries.make(index, term, committed.lastTerm);
     committed.append(index, term);
-    if (configuration !== undefined) cluster.configurations.push({ index, configuration });
   }
   cluster.oldestCommit = committed.lastIndex;
-  restoreServer(cluster, record, logOf(cluster, record), serverOf(cluster, record.node));
 }
 
 function logOf(cluster: Cluster, { node, logStart, entries, snapshot }: StartRecord): TermLog {

@@ -71,7 +71,7 @@ export class Reference {
     return this.#check(checkRecord, record);
   }
 
-  /** @internal Like `accept`, for the first node that starts with the log of a backup. */
+  /** @internal Like `accept`, for the first start of a node that has the log of a backup. */
   acceptRestored(record: StartRecord): string | null {
     return this.#check(startFromBackup, record);
   }

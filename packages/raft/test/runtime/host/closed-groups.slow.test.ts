@@ -7,7 +7,6 @@ import type { Survey } from "../../../src/runtime/host/locating/group-surveys.js
 import type { GroupLocation } from "../../../src/runtime/host/locating/location.js";
 import type { RaftError } from "../../../src/runtime/index.js";
 import { memberName } from "../../../src/runtime/member-id.js";
-import { perform } from "../../../src/runtime/task.js";
 import { closedOnA, KINDS, LARGE, MARKED, OLD_HEARTBEAT, PlacedWorld } from "./closing-world.js";
 import { PlacedHosts } from "./placement/placed-hosts.js";
 import { CHANGE, upTo } from "./recovery-world.js";
@@ -66,20 +65,6 @@ describe("a former member closes the group", () => {
     expect(world.isOpen(leader)).toBe(true);
     world.start(other);
     world.write(other, "g", 3);
-  });
-
-  test("but not one that it is restoring, which lists no host yet", () => {
-    const world = new PlacedWorld("a");
-    world.fill("a", "source", 12);
-    const state = world.finish(world.localBackup("a", "source"));
-    const { position, body } = state.snapshot ?? expect.fail();
-    const { clock } = world.at("a");
-    const slowly: typeof body = function* (each) {
-      yield* perform((done) => clock.setTimer(clock.now() + 15_000_000, () => done(null)));
-      yield* body(each);
-    };
-    world.restore("a", "g", { ...state, snapshot: { ...state.snapshot, position, body: slowly } });
-    expect(world.values("a", "g")).toEqual(upTo(12));
   });
 
   test("and still reports where the group went, also after a restart, which opens no state machine", () => {

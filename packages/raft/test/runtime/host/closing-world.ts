@@ -29,7 +29,6 @@ export class MovingWorld extends RecoveryWorld {
     vi.spyOn(Mover.prototype, "tick").mockReturnValue();
     vi.spyOn(Placer.prototype, "isOn", "get").mockReturnValue(false);
     vi.spyOn(Placer.prototype, "initialVotersOf").mockReturnValue(null);
-    vi.spyOn(Placer.prototype, "grown").mockImplementation(function* () {});
     super(names, pathOf, false, isPlaced ? { placement: { replicas: 1 }, balanceLeaders: false } : {});
     if (isPlaced) this.until("placement is recorded", () => this.hosts.every(({ host }) => placementOf(host.root) !== null));
   }

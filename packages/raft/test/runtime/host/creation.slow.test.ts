@@ -73,12 +73,14 @@ describe("while a host cannot start a new group", () => {
     expect(await fleet.settled(located)).toBeNull();
   });
 
-  test("a restore does not claim to have been executed", () => {
+  test("a restore says that its group is stored", () => {
     const world = new RecoveryWorld("a");
     world.fill("a", "g", 3);
     const backup = world.finish(world.localBackup("a", "g"));
     world.at("a").virtualDisk.before = (kind, path) => (kind === "open" && path.endsWith(".group.tmp") ? "ENOSPC" : null);
-    expect(() => world.restore("a", "copy", backup)).toThrow(expect.objectContaining({ code: "timeout", outcome: "unknown" }));
+    expect(() => world.restore("a", "copy", backup)).toThrow(
+      expect.objectContaining({ message: expect.stringContaining("was restored, but does not serve yet"), outcome: "executed" }),
+    );
   });
 });
 

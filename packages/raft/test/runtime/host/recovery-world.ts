@@ -2,8 +2,12 @@
 import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
 import type { BackupSource } from "../../../src/runtime/group/online-backup.js";
 import { submitChange, submitRead } from "../../../src/runtime/group/requests.js";
-import type { SavedState } from "../../../src/runtime/group/snapshots/backup-file.js";
-import { stateInBackup, writeBackup } from "../../../src/runtime/offline/backup.js";
+import { BackupReader, type SavedState } from "../../../src/runtime/group/snapshots/backup-file.js";
+import type { ReplaceOptions } from "../../../src/runtime/host/backups/backup-calls.js";
+import type { Run } from "../../../src/runtime/host/backups/run.js";
+import type { GroupHost } from "../../../src/runtime/host/group-host.js";
+import type { GroupRecord } from "../../../src/runtime/host/lifecycle/group-files.js";
+import { encodeBackup, stateInBackup, writeBackup } from "../../../src/runtime/offline/backup.js";
 import { call, perform, runTask, type Task } from "../../../src/runtime/task.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { StateMachineDisk, storageOn } from "../../../src/sim/ports/state-machine-disk.js";
@@ -26,6 +30,29 @@ export function ledgerOn(disk: StateMachineDisk, canDestroy = false): Ledger {
     done(null);
   };
   return Object.assign(ledger, { durable: canDestroy ? { ...storage, destroy } : storage });
+}
+
+/** Runs one of the tasks of `host.backups`. */
+export function backupCall<T>(host: GroupHost<Ledger>, body: (run: Run) => Task<T>): Task<T> {
+  return call((done) => host.backups.start(body, undefined, done));
+}
+
+/** Like `restoreGroup` with a file that has this state. It reads the state twice. */
+export function restoreOn(
+  host: GroupHost<Ledger>,
+  name: string,
+  state: SavedState,
+  options: ReplaceOptions = {},
+): Task<GroupRecord> {
+  const read = encodeBackup({ clusterId: new Uint8Array(16), name: "a", incarnation: 1n, takenAt: "" }, state);
+  return backupCall(host, function* (run) {
+    const reader = new BackupReader();
+    yield* read((bytes) => {
+      reader.push(bytes);
+      return perform((done) => done(null));
+    });
+    return yield* host.backups.restoreFrom(run, { name, read, ...reader.finish() }, options, [host.root.options.id]);
+  });
 }
 
 export class RecoveryWorld extends VirtualHosts {
@@ -103,8 +130,8 @@ export class RecoveryWorld extends VirtualHosts {
     return { ...state, snapshot: { ...state.snapshot, body } };
   }
 
-  restore(name: string, group: string, state: SavedState): void {
-    this.finish(this.at(name).host.restore(group, state));
+  restore(name: string, group: string, state: SavedState, options: ReplaceOptions = {}): void {
+    this.finish(restoreOn(this.at(name).host, group, state, options));
   }
 
   /** A linearizable read. */

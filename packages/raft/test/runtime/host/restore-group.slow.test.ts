@@ -6,23 +6,31 @@ import { NO_CONFIGURATION } from "../../../src/core/membership/configuration.js"
 import { encodeConfiguration } from "../../../src/core/membership/configuration-codec.js";
 import { RaftError } from "../../../src/runtime/api/errors.js";
 import type { Group } from "../../../src/runtime/group/group.js";
-import { submitChange } from "../../../src/runtime/group/requests.js";
+import { submitChange, submitProposal } from "../../../src/runtime/group/requests.js";
 import { type ClientSession, openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
 import { relayCommand } from "../../../src/runtime/group/sessions/relay.js";
 import type { SavedState } from "../../../src/runtime/group/snapshots/backup-file.js";
-import { awaitsRestore } from "../../../src/runtime/host/list/stand-in.js";
+import { encodeCreate } from "../../../src/runtime/host/list/group-list.js";
+import { awaitsRestore, standInId } from "../../../src/runtime/host/list/stand-in.js";
 import { memberId } from "../../../src/runtime/member-id.js";
 import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { snapshotFolderOf } from "../../../src/runtime/process/group-folders.js";
-import { call, perform, runTask, type Task } from "../../../src/runtime/task.js";
-import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
+import { perform, runTask } from "../../../src/runtime/task.js";
+import { CHANGE, RecoveryWorld, restoreOn, upTo } from "./recovery-world.js";
 import { commandOf, type Ledger } from "./virtual-hosts.js";
 
 /** Kills a host, and returns what an offline backup of its directory would contain. */
 function offlineState(world: RecoveryWorld, name: string, group?: string) {
   world.kill(name);
   return world.finish(stateInDirectory(world.at(name).virtualDisk.mount(), { uncommitted: true, group })).state;
+}
+
+/** A backup whose snapshot reads differently once it has been verified. */
+function secondReadOf(backup: SavedState, body: NonNullable<SavedState["snapshot"]>["body"]): SavedState {
+  const snapshot = present(backup.snapshot ?? undefined, "a snapshot");
+  let reads = 0;
+  return { ...backup, snapshot: { ...snapshot, body: (each) => (++reads === 1 ? snapshot.body : body)(each) } };
 }
 
 test("the backup of a crashed host needs a choice only for a group that has other voters", () => {
@@ -75,30 +83,27 @@ describe.each([
     }
   });
 
-  test("after a power loss, a restored group is complete, or has no leader and can be restored from another backup", () => {
+  test("after a power loss, a restored group is complete, or absent and can be restored from another backup", () => {
     const [first, second] = [backupOf(12), backupOf(7)];
     const seen = new Set<string>();
     for (const seed of upTo(3))
       for (let step = 0, wasCut = true; wasCut; step += 1) {
         const world = new RecoveryWorld("a", pathOf);
         world.fill("a", "other", 2);
-        wasCut = world.cutPower("a", step, (done) => runTask(() => world.at("a").host.restore("g", first), done), seed);
+        wasCut = world.cutPower("a", step, (done) => runTask(() => restoreOn(world.at("a").host, "g", first), done), seed);
         world.run(5000);
-        const status = world.at("a").host.find("g")?.node.status();
-        const isComplete = status?.leader != null;
-        seen.add(isComplete ? "complete" : status === undefined ? "absent" : status.snapshotIndex > 0 ? "partial" : "empty");
-        if (status !== undefined && !isComplete) {
-          expect(status.warnings.join()).toContain("repeat host.restoreGroup");
-          expect(() => world.finish(world.localBackup("a", "g"))).toThrow("is not a member");
-          expect(() => offlineState(world, "a", "g")).toThrow("does not have the data of this group");
-          world.restart("a");
-        }
+        const isComplete = world.at("a").host.find("g") !== null;
+        seen.add(isComplete ? "complete" : "absent");
+        // What was written for an attempt that has failed is deleted.
+        const folders = world.at("a").virtualDisk.paths.flatMap((path) => /^groups\/(\w{8})\//.exec(path)?.[1] ?? []);
+        if (!isComplete)
+          expect(folders.filter((folder) => Number.parseInt(folder, 16) !== world.node("a", "other").number)).toEqual([]);
         if (isComplete || !wasCut) expect(() => world.restore("a", "g", second)).toThrow("a restore never overwrites data");
         else world.restore("a", "g", second);
         world.restart("a");
         expect([world.values("a", "g"), world.values("a", "other")]).toEqual([upTo(isComplete ? 12 : 7), upTo(2)]);
       }
-    expect([...seen].sort()).toEqual(["absent", "complete", "empty", "partial"]);
+    expect([...seen].sort()).toEqual(["absent", "complete"]);
   });
 
   test.each(["close", "remove"])("a %s at any step ends a restore with a RaftError", (interruption) => {
@@ -109,7 +114,7 @@ describe.each([
       const { host, virtualDisk: disk } = world.at("a");
       const [limit, outcomes] = [disk.operations + step, [] as unknown[]];
       runTask(
-        () => host.restore("g", backup),
+        () => restoreOn(host, "g", backup),
         (error) => outcomes.push(error),
       );
       world.until("the next step", () => outcomes.length > 0 || disk.operations >= limit);
@@ -122,27 +127,12 @@ describe.each([
     }
   });
 
-  test("a restore whose snapshot is still being read when the group is removed fails as closed, and can be repeated", () => {
+  test("a restore whose backup cannot be read any more changes nothing, and can be repeated", () => {
     const backup = backupOf(12);
     const world = new RecoveryWorld("a", pathOf);
-    world.fill("a", "other", 1);
-    const after = (before: () => Task<unknown>): SavedState => {
-      const snapshot = present(backup.snapshot ?? undefined, "a snapshot");
-      const body: typeof snapshot.body = function* (each) {
-        yield* before();
-        yield* snapshot.body(each);
-      };
-      return { ...backup, snapshot: { ...snapshot, body } };
-    };
-    const { host, clock } = world.at("a");
-    const removed = after(function* () {
-      yield* call((done) => host.remove("g", {}, done));
-      yield* perform((done) => clock.setTimer(clock.now() + 100_000, () => done(null)));
-    });
-    expect(() => world.restore("a", "g", removed)).toThrow(expect.objectContaining({ code: "closed", outcome: "unknown" }));
-    const unreadable = after(() => perform((done) => done(new Error("EIO"))));
+    const unreadable = secondReadOf(backup, () => perform((done) => done(new Error("EIO"))));
     expect(() => world.restore("a", "g", unreadable)).toThrow(
-      expect.objectContaining({ code: "failed", cause: new Error("EIO") }),
+      expect.objectContaining({ code: "failed", outcome: "not-executed", cause: new Error("EIO") }),
     );
     world.restore("a", "g", backup);
     expect(world.values("a", "g")).toEqual(upTo(12));
@@ -258,6 +248,15 @@ describe("a restore", () => {
     ["is untouched", {}, true],
     ["awaits repair", { recovering: {} }, false],
     ["has seen a term", { currentTerm: 1 }, false],
+    [
+      "is compacted",
+      {
+        lastLogIndex: 4,
+        snapshot: { lastIncludedIndex: 4, lastIncludedTerm: 0 },
+        configuration: { voters: [memberId("a", 7n)] },
+      },
+      false,
+    ],
     ["has an entry", { lastLogIndex: 1, configuration: { voters: [memberId("", 7n)] } }, false],
   ])("counts as unfinished only if the group is untouched: it %s", (_title, differences, expected) => {
     const snapshot = { lastIncludedIndex: 0, lastIncludedTerm: 0 };
@@ -268,11 +267,23 @@ describe("a restore", () => {
     expect(awaitsRestore(onAnotherHost as unknown as Group)).toBe(false);
   });
 
+  test("replaces the empty group of a restore that release 0.13.0 has not finished", () => {
+    const { world, backup } = start();
+    const { root } = world.at("a").host;
+    const id = standInId(root.storage?.incarnation ?? 0n);
+    const founding = { ...NO_CONFIGURATION, voters: [id], members: [{ id, name: "a", address: world.at("a").address }] };
+    world.result((done) => submitProposal(root, encodeCreate("copy", founding), undefined, done));
+    world.run(30_000);
+    expect(root.status().warnings.join()).toContain("repeat host.restoreGroup");
+    world.restore("a", "copy", backup);
+    expect(world.values("a", "copy")).toEqual(upTo(2));
+  });
+
   test("is refused while another one of the same name is in progress", () => {
     const { world, backup } = start();
     const errors: unknown[] = [];
     runTask(
-      () => world.at("a").host.restore("copy", backup),
+      () => restoreOn(world.at("a").host, "copy", backup),
       (error) => errors.push(error),
     );
     expect(() => world.restore("a", "copy", backup)).toThrow("is already being restored");
@@ -283,21 +294,18 @@ describe("a restore", () => {
   test("has the reason groupNotFound if its group is removed meanwhile", () => {
     const { world, backup } = start();
     const { host } = world.at("a");
-    const snapshot = backup.snapshot ?? expect.unreachable();
-    const body: typeof snapshot.body = function* (each) {
-      yield* perform((done) => host.remove("copy", {}, done));
-      yield* snapshot.body(each);
-    };
-    const restore = () => world.restore("a", "copy", { ...backup, snapshot: { ...snapshot, body } });
+    host.census.onPresence.add(({ name }, isPresent) => isPresent && name === "copy" && host.remove(name, {}, () => undefined));
+    const restore = () => world.restore("a", "copy", backup);
     expect(restore).toThrow(expect.objectContaining({ code: "closed", reason: "groupNotFound" }));
   });
 
   test("fails if the file is replaced by another backup after it was verified", () => {
     const { world, backup } = start();
-    world.write("a", "g", 3);
-    const { body } = world.finish(world.localBackup("a", "g")).snapshot ?? expect.unreachable();
-    const snapshot = { position: backup.last, body };
-    expect(() => world.restore("a", "copy", { ...backup, snapshot })).toThrow("the backup was replaced");
+    const other = new RecoveryWorld("a");
+    other.create("a", "g");
+    for (const value of [8, 9]) other.write("a", "g", value);
+    const { body } = other.finish(other.localBackup("a", "g")).snapshot ?? expect.unreachable();
+    expect(() => world.restore("a", "copy", secondReadOf(backup, body))).toThrow("the backup was replaced");
   });
 
   test("keeps the sessions, so that a retry is not executed again", () => {

@@ -17,7 +17,7 @@ import { memberName } from "../../../src/runtime/member-id.js";
 import { runTask } from "../../../src/runtime/task.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { backupWith, PlacedHosts } from "../../runtime/host/placement/placed-hosts.js";
-import { CHANGE, upTo } from "../../runtime/host/recovery-world.js";
+import { CHANGE, restoreOn, upTo } from "../../runtime/host/recovery-world.js";
 import { commandOf, type VirtualHost } from "../../runtime/host/virtual-hosts.js";
 import { HostFaults } from "./host-faults.js";
 import { pick } from "./host-plan.js";
@@ -307,7 +307,7 @@ export class RandomPlacement {
     const promises = this.#promises;
     const name = memberName(host);
     const unreplaced = this.#members.filter((id) => promises.lost.has(id)).length;
-    // A group that is being restored has one voter, and a new one may start with the hosts that are lost.
+    // A new group may start with the hosts that are lost.
     if (this.#unfinishedRestores.size > 0 || 2 * (unreplaced + 1) >= this.#replicas || host !== this.#ids.get(name)) return;
     // A release holds only until the next fault.
     if (this.#world.hosts.some(({ host }) => removalsIn(host.root).length > 0)) return;
@@ -369,7 +369,7 @@ export class RandomPlacement {
     this.#unfinishedRestores.add(group);
     const report = this.#outcomeOf("restored", `${group} on ${via.name}`);
     runTask(
-      () => via.host.restore(group, BACKUP),
+      () => restoreOn(via.host, group, BACKUP),
       (error) => {
         report(error);
         if (error !== null && (error as RaftError).outcome !== "executed") return;

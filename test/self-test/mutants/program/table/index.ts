@@ -18,6 +18,7 @@ import { GATEWAY } from "./gateway.js";
 import { LEASE_SIMULATION } from "./lease-simulation.js";
 import { MIGRATION } from "./migration.js";
 import { ON_CALL } from "./on-call.js";
+import { HOST_BACKUPS } from "./raft-backups.js";
 import { CLOSED_GROUPS } from "./raft-closed-groups.js";
 import { DEPLOYS } from "./raft-deploys.js";
 import { DISCOVERY } from "./raft-discovery.js";
@@ -100,6 +101,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PURGE,
   ...READS,
   ...RECOVERY,
+  ...HOST_BACKUPS,
   ...REPAIR,
   ...REPLICATION,
   ...SECRET,

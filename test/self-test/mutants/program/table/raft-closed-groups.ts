@@ -89,7 +89,7 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
       title: "a host closes a group that it is restoring",
       find: " || this.#parts.census.restoring.has(node)",
       replace: "",
-      caughtBy: { file: CLOSED, test: "not one that it is restoring" },
+      caughtBy: { file: "runtime/host/restore-group", test: "replaces the empty group of a restore that release 0.13.0" },
     },
     {
       id: "CG14",

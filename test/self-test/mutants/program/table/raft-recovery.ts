@@ -49,85 +49,6 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "if (isLocal && raft.lastApplied < 0)",
     },
   ]),
-  ...bugsIn(
-    "packages/raft/src/runtime/host/list/fill-group.ts",
-    { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
-    [
-      {
-        id: "BK11",
-        title: "a partly restored group can elect its host",
-        find: "state.snapshot, standInFor(host))",
-        replace: "state.snapshot, soleVoter(host, false))",
-      },
-      {
-        id: "BK12",
-        title: "a restored group loses the option leases",
-        find: "soleVoter(host, options.leases)",
-        replace: "soleVoter(host, false)",
-        caughtBy: { file: "runtime/host/restore-group", test: "gives the group the host's option leases:" },
-      },
-      {
-        id: "BK13",
-        title: "a backup that was replaced during the restore is accepted",
-        find: "reader.finish().lastIncludedIndex !== position.index",
-        replace: "reader.finish().lastIncludedIndex < 0",
-        caughtBy: { file: "runtime/host/restore-group", test: "fails if the file is replaced by another backup after it was" },
-      },
-      {
-        id: "BK14",
-        title: "a restore drops the backup's sessions",
-        find: "for (const { bytes, part } of reader.push(input)) yield*",
-        replace: 'for (const { bytes, part } of reader.push(input)) if (part === "machine") yield*',
-        caughtBy: { file: "runtime/host/restore-group", test: "keeps the sessions, so that a retry is not executed again" },
-      },
-      {
-        id: "BK15",
-        title: "a restore writes to a group that was closed or removed meanwhile",
-        find: "if (!node.isUp) throw interrupted;",
-        replace: "",
-        caughtBy: { file: "runtime/host/restore-group", test: "at any step ends a restore" },
-      },
-      {
-        id: "BK16",
-        title: "a restore omits the backup's entries from the disk",
-        find: "keepSuffix: false }, entries });",
-        replace: "keepSuffix: false }, entries: entries.slice(0, -1) });",
-      },
-    ],
-  ),
-  ...bugsIn(
-    "packages/raft/src/runtime/host/list/group-restorer.ts",
-    { file: "runtime/host/restore-group", test: "is refused while another one of the same name is in progress" },
-    [
-      {
-        id: "BK17",
-        title: "two restores of one name run at the same time",
-        find: "if (this.#restoring.has(name))",
-        replace: "if (this.#restoring.size < 0)",
-      },
-      {
-        id: "BK18",
-        title: "a restore overwrites an existing group",
-        find: "if (!awaitsRestore(hosted.node))",
-        replace: "if (!hosted.node.isUp)",
-        caughtBy: { file: "runtime/host/restore-group", test: "a host without a restored group's data does not mistake it" },
-      },
-      {
-        id: "BK19",
-        title: "a repeated restore keeps a part of the previous backup",
-        find: "if (!awaitsRestore(hosted.node))",
-        replace: "if (awaitsRestore(hosted.node)) return hosted;\nif (hosted.node.isUp)",
-        caughtBy: { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
-      },
-      {
-        id: "BK20",
-        title: "a restored group is reopened with its empty log",
-        find: "directory.setRecovered(group, yield* fillGroup(empty.node, own, state));",
-        replace: "yield* fillGroup(empty.node, own, state);",
-        caughtBy: { file: "runtime/host/restore-group", test: "a survivor's backup has all" },
-      },
-    ],
-  ),
   ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-store.ts", "runtime/log/snapshot-store", [
     {
       id: "BK21",
@@ -217,13 +138,6 @@ export const RECOVERY: readonly Mutant[] = [
         title: "a host without a group's data backs it up",
         find: "endOf(found) > 0 && ",
         replace: "",
-      },
-      {
-        id: "BK32",
-        title: "a partly restored group is backed up",
-        find: "(latest === undefined || !hasStandIn(latest))",
-        replace: "latest !== null",
-        caughtBy: { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
       },
       {
         id: "BK33",
@@ -440,7 +354,7 @@ export const RECOVERY: readonly Mutant[] = [
   ]),
   ...bugsIn(
     "packages/raft/src/runtime/host/list/stand-in.ts",
-    { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
+    { file: "runtime/host/restore-group", test: "counts as unfinished only if the group is untouched: it" },
     [
       {
         id: "BK08",
@@ -453,14 +367,12 @@ export const RECOVERY: readonly Mutant[] = [
         title: "a restored group that has lost its log passes for unfinished",
         find: "recovering === null && isUntouched && ",
         replace: "",
-        caughtBy: { file: "runtime/host/restore-group", test: "counts as unfinished only if the group is untouched: it" },
       },
       {
         id: "BK10",
         title: "a compacted group passes for an unfinished restore",
         find: " && (lastLogIndex === 0 || hasStandIn(configuration))",
         replace: "",
-        caughtBy: { file: "runtime/host/restore-group", test: "does not overwrite a restored group whose whole log" },
       },
     ],
   ),

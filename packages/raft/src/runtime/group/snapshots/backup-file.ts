@@ -17,6 +17,8 @@ import { big64, raw, struct, text, u64 } from "../../wire/fields.js";
 import { BodyReader, StreamParser } from "./snapshot-body.js";
 
 const BACKUP_FORMAT = 1;
+/** The header ends with the kind. Only objects use it, so release 0.13.0 can read the backups of all other groups. */
+const OBJECT_FORMAT = 2;
 const MAGIC = "QuorateBackup";
 const HEADER_BYTES = 9;
 const FrameType = { head: 1, snapshot: 2, entry: 3, end: 4 } as const;
@@ -36,10 +38,12 @@ export interface BackupHead {
   readonly snapshot: LogPosition;
   /** The highest known term. */
   readonly term: Term;
+  /** Present only if the source is an object. */
+  readonly kind?: string | undefined;
 }
 
 const position = struct<LogPosition>({ index: u64, term: u64 });
-const backupHead = struct<BackupHead>({
+const backupHead = struct<Omit<BackupHead, "kind">>({
   clusterId: raw(16),
   name: text(64),
   incarnation: big64,
@@ -60,8 +64,9 @@ export class BackupWriter {
   head(head: BackupHead): Uint8Array {
     const writer = new ByteWriter();
     writer.text(MAGIC);
-    writer.u16(BACKUP_FORMAT);
+    writer.u16(head.kind === undefined ? BACKUP_FORMAT : OBJECT_FORMAT);
     backupHead.write(writer, head);
+    if (head.kind !== undefined) writer.text(head.kind);
     return this.#frame(FrameType.head, writer.finish());
   }
 
@@ -113,6 +118,8 @@ export interface BackupSummary {
   readonly entries: number;
   /** The size of the whole file. */
   readonly bytes: number;
+  /** The checksum of the last frame, which covers the whole file. */
+  readonly checksum: number;
 }
 
 /** The state in a backup, or in the directory of a stopped node. */
@@ -139,13 +146,14 @@ export interface BackupContent {
 /** Reads and validates a backup from chunks of any size. Throws a DecodeError at the first problem. */
 export class BackupReader {
   readonly #content: BackupContent;
-  readonly #body = new BodyReader();
+  readonly #body = new BodyReader(false);
   readonly #parser = new StreamParser(this.#read());
   #frames = 0;
   #head: BackupHead | null = null;
   #last = NO_POSITION;
   #snapshotBytes = 0;
   #entries = 0;
+  #checksum = 0;
   #bytes = 0;
 
   constructor(content: BackupContent = {}) {
@@ -162,7 +170,6 @@ export class BackupReader {
   }
 
   *#read(): Generator<number, void, Uint8Array> {
-    let checksum = 0;
     for (let type: number = FrameType.head; type !== FrameType.end; this.#frames += 1) {
       const header = new ByteReader(yield HEADER_BYTES);
       type = header.u8();
@@ -170,8 +177,8 @@ export class BackupReader {
       if (this.#frames === 0 && type !== FrameType.head) throw new DecodeError("does not start with a backup header");
       if (length > MAX_FRAME_BYTES) throw new DecodeError(`has a frame with an invalid length of ${length} bytes`);
       const content = yield length;
-      checksum = checksumOf(checksum, type, content);
-      if (checksum !== header.u32())
+      this.#checksum = checksumOf(this.#checksum, type, content);
+      if (this.#checksum !== header.u32())
         throw new DecodeError(`is damaged: the ${HEADER_BYTES + length} bytes of frame ${this.#frames} fail their checksum`);
       this.#take(type, content);
     }
@@ -188,6 +195,7 @@ export class BackupReader {
       snapshotBytes: this.#snapshotBytes,
       entries: this.#entries,
       bytes: this.#bytes,
+      checksum: this.#checksum,
     };
   }
 
@@ -203,11 +211,11 @@ export class BackupReader {
   #takeHead(reader: ByteReader): void {
     if (reader.text(64) !== MAGIC) throw new DecodeError("does not start with a backup header");
     const format = reader.u16();
-    if (format !== BACKUP_FORMAT)
+    if (format !== BACKUP_FORMAT && format !== OBJECT_FORMAT)
       throw new DecodeError(
-        `has format ${format}, but this version supports format ${BACKUP_FORMAT}: use the version that wrote it, or a newer one`,
+        `has format ${format}, but this version supports formats up to ${OBJECT_FORMAT}: use the version that wrote it, or a newer one`,
       );
-    this.#head = backupHead.read(reader);
+    this.#head = { ...backupHead.read(reader), ...(format === OBJECT_FORMAT && { kind: reader.text(255) }) };
     reader.end();
     this.#last = this.#head.snapshot;
   }

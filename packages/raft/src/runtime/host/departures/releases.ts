@@ -19,7 +19,7 @@ export interface ReleaseParts {
 export interface Round extends Readonly<Record<Exclude<Standing, "released">, readonly string[]>> {
   /** The hosts that have not responded. Any of them may hold a group, because the reports of the others can be stale. */
   readonly down: readonly MemberId[];
-  /** The unconfirmed groups of which no replica has real voters yet. */
+  /** The unconfirmed groups whose restore has not finished. */
   readonly restoring: readonly string[];
 }
 
@@ -53,12 +53,19 @@ export class Releases {
       groups[this.#released.get(record.group) ?? standing].push(record);
     }
     const filled = new Set([...all.values()].flat().flatMap((report) => (hasStandIn(report) ? [] : report.group)));
+    // A replacement that waits for its name has all its data on its initial voters, and no leader yet.
+    const replacements = listOf(root).reservations.replacements.filter(({ founding }) =>
+      founding.voters.some((id) => this.#departure.leaving.includes(id)),
+    );
     return {
       weakened: namesOf(groups.weakened),
       needed: namesOf(groups.needed),
-      unconfirmed: namesOf(groups.unconfirmed),
+      unconfirmed: namesOf([...groups.unconfirmed, ...replacements]),
       down: hosts.filter((id) => !all.has(id)),
-      restoring: namesOf(groups.unconfirmed.filter(({ group, founding }) => hasStandIn(founding) && !filled.has(group))),
+      restoring: namesOf([
+        ...groups.unconfirmed.filter(({ group, founding }) => hasStandIn(founding) && !filled.has(group)),
+        ...replacements,
+      ]),
     };
   }
 

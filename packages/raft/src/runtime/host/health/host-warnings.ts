@@ -93,7 +93,7 @@ export class HostWarnings {
   #unfinishedRestoresIn(subject: Group): string | null {
     const names = this.#reportedBy(subject, this.#host.census.restoring).map(({ name }) => name);
     if (names.length === 0) return null;
-    return `the restore of ${groupsText(names)} has not finished: if it was interrupted, repeat host.restoreGroup on this host`;
+    return `the restore of ${groupsText(names)} was interrupted: repeat host.restoreGroup on this host`;
   }
 
   #formerHostsIn(subject: Group): string | null {

@@ -37,7 +37,7 @@ export type Phase =
   | { readonly is: "absent" }
   /** The host is an initial member, or has received a Raft message for the group, but its list is behind. */
   | { readonly is: "needed" }
-  /** Startup has found leftovers, and the list has yet to say whether the group exists. */
+  /** Startup has found leftovers, or a restore has begun to fill the group, and the list has yet to say whether it exists. */
   | { readonly is: "stored" }
   /** It waits for the next batch. */
   | ({ readonly is: "queued" } & Start)
@@ -75,9 +75,9 @@ const NEXT_PHASES: Readonly<Record<PhaseName, readonly PhaseName[]>> = {
   retrying: ["queued", "closed", "absent"],
   lacksDescriptors: ["queued", "closed", "absent"],
   lacksKind: ["closed", "absent"],
-  // A restore loads its group a second time. Startup gives every stored group a node before it knows which lack descriptors.
-  openUnlisted: ["open", "loading", "lacksDescriptors", "lacksKind", "absent"],
-  open: ["loading", "lacksDescriptors", "lacksKind", "closed", "absent"],
+  // Startup gives every stored group a node before it knows which lack descriptors.
+  openUnlisted: ["open", "lacksDescriptors", "lacksKind", "absent"],
+  open: ["lacksDescriptors", "lacksKind", "closed", "absent"],
   // A tombstone replaces the report.
   closed: ["queued", "closed", "absent"],
   closedUnlisted: ["closed", "queued", "absent"],

@@ -14,8 +14,7 @@ import { GROUPS_FOLDER } from "../../process/group-folders.js";
 import { asError, OneByOne, perform, runTask, type Task, together } from "../../task.js";
 import { type Timer, Timers } from "../../timers.js";
 import { cannotStartText, RETRY_MICROS } from "../host-view.js";
-import { hasStandIn } from "../list/stand-in.js";
-import { type DescriptorReserve, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
+import type { DescriptorReserve } from "./descriptor-reserve.js";
 import { DescriptorWaitlist } from "./descriptor-waitlist.js";
 import { eraseGroups } from "./group-eraser.js";
 import { type GroupRecord, groupFileOf, isEmptied, writeGroupFiles } from "./group-files.js";
@@ -67,11 +66,6 @@ export class GroupStarter<Machine extends StateMachine> {
     const { disk, isStopped } = this.#parts;
     const make = (): Task<void> => perform((done) => disk.makeDirectory(GROUPS_FOLDER, done));
     if (!isStopped()) this.runBatch([], make, () => undefined);
-  }
-
-  /** Replaces a group's node by one that loads what a restore has stored. That needs no further descriptors. */
-  *reloadRestored(hosted: HostedGroup<Machine>): Task<void> {
-    yield* perform((done) => this.runBatch([hosted.record], () => this.#reload(hosted), done));
   }
 
   /** Takes away the node of a group for whose state machine startup had no file descriptors. */
@@ -173,12 +167,6 @@ export class GroupStarter<Machine extends StateMachine> {
     if (start.hadOnDisk !== "file") yield* perform((done) => disk.remove(groupFileOf(start.record.group), () => done(null)));
   }
 
-  *#reload({ node, record }: HostedGroup<Machine>): Task<void> {
-    yield* perform((done) => node.close(() => done(null)));
-    const hosted = yield* this.#load(startOfStored(record));
-    if (hosted !== null) this.#open(hosted);
-  }
-
   /**
    * Gives a group a node, and opens its state machine. Returns null if the group was removed, or the host has stopped. After a
    * failure, the group is queued again, and the error is thrown.
@@ -199,7 +187,7 @@ export class GroupStarter<Machine extends StateMachine> {
       if (isRemoved()) return null;
       const failure = asError(error).message;
       phases.enter(record.group, { ...start, is: "queued", failure });
-      this.#dropNode(hosted, failure);
+      this.#dropNode(hosted);
       throw error;
     }
     return isRemoved() ? null : hosted;
@@ -220,7 +208,7 @@ export class GroupStarter<Machine extends StateMachine> {
     );
   }
 
-  #dropNode(hosted: HostedGroup<Machine>, failure: string): void {
+  #dropNode(hosted: HostedGroup<Machine>): void {
     const { phases, local } = this.#parts;
     const wasClosed = phases.closedReportOf(hosted.record.group) !== null;
     // The program may hold the node of a closed group, and its calls must keep waiting for the next attempt.
@@ -228,9 +216,6 @@ export class GroupStarter<Machine extends StateMachine> {
     local.forget(hosted);
     // Its state machine may be open.
     hosted.node.close(() => undefined);
-    hosted.refusal = failure;
-    // Other callers wait for a retry until their timeout, but a restore is told at once.
-    if (hasStandIn(hosted.record.founding)) local.waiters.settleOpened(hosted);
   }
 
   /** Delays those groups of a failed batch that it has left unfinished. One that was closed waits for a further message. */
@@ -252,7 +237,7 @@ export class GroupStarter<Machine extends StateMachine> {
 
   #postpone(hosted: HostedGroup<Machine>, start: Start): void {
     this.#waitlist.add(start);
-    this.#dropNode(hosted, LACKS_DESCRIPTORS);
+    this.#dropNode(hosted);
   }
 }
 

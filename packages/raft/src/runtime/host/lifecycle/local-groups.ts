@@ -166,7 +166,7 @@ export class LocalGroups<Machine extends StateMachine> {
     const { group, name } = record;
     const node = this.foreign.take(group) ?? this.#parts.newNode(record, isForeign);
     const hosted: HostedGroup<Machine> = { record, node, state: "opening", refusal: null };
-    // A restored group is opened a second time.
+    // Startup gives a second node to a group that cannot be recovered.
     const previous = this.#byNumber.get(group);
     if (previous !== undefined) this.forget(previous);
     this.#parts.census.add(hosted.node);

@@ -9,6 +9,7 @@
  *    one that needs this host. Of any other group, the host keeps only the list's record.
  * 4. A group that this host has closed (group-closer.ts) is opened again only if a leader or a candidate needs this host. Once its
  *    data is deleted, it has no vote to give, so only a leader counts.
+ * 5. A group that a restore has reserved is neither opened nor removed.
  */
 import type { Index } from "../../../core/types.js";
 
@@ -17,6 +18,7 @@ export interface ListView {
   /** Groups up to this number are in the list, or were removed. */
   readonly knownThrough: Index;
   has(group: number): boolean;
+  isReserved(group: number): boolean;
 }
 
 export interface LocalView {
@@ -37,7 +39,7 @@ export type Step = "open" | "remove" | "wait" | "none";
 export function stepFor(group: number, list: ListView, { presence, isNeeded, marker }: LocalView): Step {
   if (presence === "none" && !isNeeded) return "none";
   if (!list.has(group)) {
-    if (group > list.knownThrough) return "wait";
+    if (group > list.knownThrough || list.isReserved(group)) return "wait";
     return presence === "none" ? "none" : "remove";
   }
   if (presence === "hosted") return "none";

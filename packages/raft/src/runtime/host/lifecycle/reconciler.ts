@@ -28,7 +28,7 @@ import { GroupRemover } from "./group-remover.js";
 import { GroupStarter } from "./group-starter.js";
 import { type DurableStops, GroupStopper, isAboutToLoad, stopReportOf } from "./group-stopper.js";
 import { findIdleData } from "./idle-data.js";
-import type { HostedGroup, LocalGroups } from "./local-groups.js";
+import type { LocalGroups } from "./local-groups.js";
 import { type LocalView, type Step, stepFor } from "./reconcile-rules.js";
 import type { RemovalMarkers } from "./removal-markers.js";
 import { Reopenings } from "./reopenings.js";
@@ -47,6 +47,8 @@ interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "dis
   readonly directory: () => Directory | null;
   /** Every removal up to this index of the group list is now durable. */
   readonly onRemoved: (through: Index) => void;
+  /** Returns once no restore writes the files of these groups. */
+  readonly endFills: (isMeant: (group: number) => boolean) => Task<void>;
   /** There are further `stops`. */
   readonly onStopped: () => void;
 }
@@ -79,7 +81,11 @@ export class Reconciler<Machine extends StateMachine> {
       freeName: (name) => this.#remover.freeName(name),
       onResuming: (group) => this.exclusions.resuming(group),
     });
-    const awaitStart = (groups: readonly number[]): Task<void> => this.#starter.awaitBatchOf(groups);
+    const starter = this.#starter;
+    const awaitStart = function* (groups: readonly number[]): Task<void> {
+      yield* parts.endFills((group) => groups.includes(group));
+      yield* starter.awaitBatchOf(groups);
+    };
     const onRemoved = (through: Index): void => {
       this.#stopper.forgetThrough(through);
       parts.onRemoved(through);
@@ -247,11 +253,6 @@ export class Reconciler<Machine extends StateMachine> {
     const withoutNode = this.#phases.groupsIn("needed", "stored", "queued", "writingFile");
     const withNode = [...local.all].filter(({ state }) => state === "opening").map(({ record }) => record.group);
     return [...withoutNode, ...withNode].some((group) => group <= through && list.has(group));
-  }
-
-  /** Replaces a group's node by a new one, after a restore has filled its storage. */
-  reloadRestored(hosted: HostedGroup<Machine>): Task<void> {
-    return this.#starter.reloadRestored(hosted);
   }
 
   /** See `HostPurge`. */

@@ -51,6 +51,14 @@ export class Capacity {
     return this.#pending.add(name, []);
   }
 
+  /** Refuses a restore of this many groups at once, instead of at the group that exceeds the limit. */
+  refusalOfMore(count: number): RaftError | null {
+    const list = listOf(this.#host.root);
+    const total = count + (list === "notStarted" ? 0 : list.size + list.removing.size);
+    if (count === 0 || total <= this.#maxGroups) return null;
+    return clusterFull(`the cluster would have ${total} groups, but maxGroups is ${this.#maxGroups}: raise it on all hosts`);
+  }
+
   #refusalOfCluster(): RaftError | null {
     const { root } = this.#host;
     const list = listOf(root);

@@ -11,14 +11,15 @@ import { call, runTask } from "../../task.js";
 import { isBeingRemoved } from "../departures/marks.js";
 import type { FormatGate } from "../format-gate.js";
 import { listOf, msUntil, type Root, started } from "../host-view.js";
-import { type GroupName, needsNewFormats } from "../lifecycle/group-files.js";
+import { type GroupName, type GroupRecord, needsNewFormats } from "../lifecycle/group-files.js";
 import type { HostedGroup, LocalGroups } from "../lifecycle/local-groups.js";
 import { nameTaken } from "../objects/names.js";
 import type { Placer } from "../placement/placer.js";
 import { type Capacity, clusterFull } from "./capacity.js";
 import { decodeOutcome, encodeBeginRemoval, encodeCreate, encodeFree, encodeRemove, type ListOutcome } from "./group-list.js";
-import type { RemovalConfirmations } from "./removal-confirmations.js";
+import type { Removal, RemovalConfirmations } from "./removal-confirmations.js";
 import type { Interruption, Removals } from "./removals.js";
+import { awaitRestore } from "./restore-waits.js";
 
 interface Parts<Machine extends StateMachine> {
   readonly root: Root;
@@ -97,9 +98,9 @@ export class GroupCalls<Machine extends StateMachine> {
     const root = this.#root;
     const steps = new Steps();
     const propose = (): GiveUp | null => {
-      const initial = this.#initialConfigurationOf(group.name, members);
+      const initial = this.initialConfigurationOf(group.name, members);
       if (initial instanceof RaftError) return settleNow(settle, initial);
-      return this.addToList(group, initial, initial.voters, this.#msUntil(expiresAt), (error, listed) => {
+      return this.#addToList(group, initial, this.#msUntil(expiresAt), (error, listed) => {
         // This host's list now includes the retirement, so the next choice avoids that host.
         if (error?.reason === "hostRetiring") steps.start(propose);
         else settle(error, listed);
@@ -116,20 +117,14 @@ export class GroupCalls<Machine extends StateMachine> {
     );
   }
 
-  /** Adds a group to the list, unless its name is there. It will need a replica on each of `hosts`. A removal of that name is awaited. */
-  addToList(
-    group: GroupName,
-    initial: Configuration,
-    hosts: readonly MemberId[],
-    timeoutMs: number | undefined,
-    settle: Settle<Listed>,
-  ): GiveUp | null {
+  /** Adds a group to the list, unless its name is there. A removal or a restore of that name is awaited. */
+  #addToList(group: GroupName, initial: Configuration, timeoutMs: number | undefined, settle: Settle<Listed>): GiveUp | null {
     const { name, kind } = group;
     const expiresAt = deadline(this.#root, timeoutMs);
     const steps = new Steps();
     const repeat = (error: RaftError | null): void => {
       if (error !== null) settle(error, null);
-      else steps.start(() => this.addToList(group, initial, hosts, this.#msUntil(expiresAt), settle));
+      else steps.start(() => this.#addToList(group, initial, this.#msUntil(expiresAt), settle));
     };
     if (!this.#parts.formats.isOpen && needsNewFormats(group))
       return steps.start(() =>
@@ -139,7 +134,7 @@ export class GroupCalls<Machine extends StateMachine> {
     const list = listOf(this.#root);
     // After a restart, a group can be open before the list has it.
     const isKnown = (list !== "notStarted" && list.isTaken(name)) || local.find(name) !== null;
-    const endCreation = isKnown ? capacity.reserveExisting(name) : capacity.reserve(name, hosts);
+    const endCreation = isKnown ? capacity.reserveExisting(name) : capacity.reserve(name, initial.voters);
     if (endCreation instanceof RaftError) return settleNow(settle, endCreation);
     return steps.start(() =>
       this.#propose(encodeCreate(name, initial, kind), timeoutMs, (error, applied) => {
@@ -147,6 +142,7 @@ export class GroupCalls<Machine extends StateMachine> {
         if (applied?.outcome === "made" || applied?.outcome === "exists")
           settle(null, { group: applied.group, isNew: applied.outcome === "made" });
         else if (applied?.outcome === "removing") steps.start(() => this.awaitRemoval(name, applied.group, expiresAt, repeat));
+        else if (applied?.outcome === "restoring") steps.start(() => awaitRestore(this.#root, name, expiresAt, repeat));
         else if (applied?.outcome === "hostRetiring") settle(retiringHost(name), null);
         else settle(error ?? numbersUsedUp(name), null);
       }),
@@ -162,7 +158,7 @@ export class GroupCalls<Machine extends StateMachine> {
     });
   }
 
-  #initialConfigurationOf(name: string, members: readonly string[] | null): Configuration | RaftError {
+  initialConfigurationOf(name: string, members: readonly string[] | null): Configuration | RaftError {
     const { running } = this.#root;
     if (running === null) return notExecuted("closed", "the process is closing");
     const { members: known, voters } = running.raft.configuration;
@@ -198,28 +194,21 @@ export class GroupCalls<Machine extends StateMachine> {
    * (removal-confirmations.ts). While a host may run release 0.13.0, the list can only free the group at once.
    */
   remove(name: string, options: RemoveOptions, settle: SettleRemoval): GiveUp | null {
-    const root = this.#root;
-    const { formats, removals, confirmations } = this.#parts;
-    const expiresAt = deadline(root, options.timeoutMs);
+    const { formats } = this.#parts;
+    const expiresAt = deadline(this.#root, options.timeoutMs);
     const steps = new Steps();
-    const confirm = (group: number, index: Index, hasStopped: boolean): void =>
-      void steps.start(() =>
-        confirmations.wait({ name, index, expiresAt, hasStopped }, (unconfirmed) => settle(null, true, { group, unconfirmed })),
-      );
-    const force = (group: number): GiveUp | null =>
-      this.#propose(encodeFree([group]), this.#msUntil(expiresAt), (error, applied) => {
-        if (applied !== null) return confirm(group, this.#lastRemoval, false);
-        settle(unfinishedRemoval(name, error?.code ?? "failed", `repeat the call (${error?.message})`), null);
-      });
-    const awaitStop = (group: number): GiveUp =>
-      removals.whenFreed(group, expiresAt, (interruption) => {
-        if (interruption === null) confirm(group, this.#lastRemoval, true);
-        else settle(unfinishedRemoval(name, interruption, this.#explain(interruption, group)), null);
-      });
     const begin = (command: Uint8Array): GiveUp | null =>
       this.#propose(command, this.#msUntil(expiresAt), (error, applied) => {
-        if (applied?.outcome === "removed") confirm(applied.group, applied.index, false);
-        else if (applied?.outcome === "removing") steps.start(() => (options.force === true ? force : awaitStop)(applied.group));
+        if (applied?.outcome === "removed")
+          steps.start(() => this.#confirm(applied.group, { name, index: applied.index, expiresAt, hasStopped: false }, settle));
+        else if (applied?.outcome === "removing")
+          steps.start(() => this.finishRemoval({ name, group: applied.group }, options.force === true, expiresAt, settle));
+        else if (applied !== null && listOf(started(this.#root)).awaitsRestore(name))
+          steps.start(() =>
+            awaitRestore(this.#root, name, expiresAt, (failure) =>
+              failure === null ? steps.start(() => begin(command)) : settle(failure, null),
+            ),
+          );
         else settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
       });
     if (formats.isOpen) return steps.start(() => begin(encodeBeginRemoval(name)));
@@ -229,6 +218,33 @@ export class GroupCalls<Machine extends StateMachine> {
         else steps.start(() => begin(isMarked === true ? encodeBeginRemoval(name) : encodeRemove(name)));
       }),
     );
+  }
+
+  /** The rest of `remove`, for a group whose removal has begun. */
+  finishRemoval(
+    { name, group }: Pick<GroupRecord, "group" | "name">,
+    force: boolean,
+    expiresAt: Micros,
+    settle: SettleRemoval,
+  ): GiveUp {
+    const steps = new Steps();
+    const confirm = (hasStopped: boolean): void =>
+      void steps.start(() => this.#confirm(group, { name, index: this.#lastRemoval, expiresAt, hasStopped }, settle));
+    const free = (): GiveUp | null =>
+      this.#propose(encodeFree([group]), this.#msUntil(expiresAt), (error, applied) => {
+        if (applied !== null) return confirm(false);
+        settle(unfinishedRemoval(name, error?.code ?? "failed", `repeat the call (${error?.message})`), null);
+      });
+    const awaitStop = (): GiveUp =>
+      this.#parts.removals.whenFreed(group, expiresAt, (interruption) => {
+        if (interruption === null) confirm(true);
+        else settle(unfinishedRemoval(name, interruption, this.#explain(interruption, group)), null);
+      });
+    return steps.start(force ? free : awaitStop);
+  }
+
+  #confirm(group: number, removal: Removal, settle: SettleRemoval): GiveUp {
+    return this.#parts.confirmations.wait(removal, (unconfirmed) => settle(null, true, { group, unconfirmed }));
   }
 
   /**
@@ -298,7 +314,7 @@ export function refused(code: "invalidArgument" | "unknownMember", message: stri
   return new RaftError(code, message, { outcome: "not-executed", retry: "never" });
 }
 
-export function retiringHost(name: string): RaftError {
+function retiringHost(name: string): RaftError {
   const message = `the group "${name}" cannot be created on a host that is retiring or being removed: use another host`;
   return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "elsewhere", reason: "hostRetiring" });
 }

@@ -6,7 +6,8 @@
  * The list also holds the inputs of the placement function (placement/placement.ts). One command replaces them all, but only if they
  * are still at the revision that its proposer saw, so whatever the proposer has checked still holds.
  *
- * A group that is being removed (removals.ts) is no longer listed: only its name stays taken, until the group is *freed*.
+ * A group that is being removed (removals.ts) is no longer listed: only its name stays taken, until the group is *freed*. Nor is a
+ * group that is being restored listed yet (reservations.ts, which has the commands 11 to 16).
  *
  * Commands: kind u8 (1 create, 2 remove at once, 4 begin to remove), and the name as text, or for create a record (`writeGroup`); kind u8
  * (3 place), and a `PlacementAt`; or kind u8 (5 free), and a u32 for each group. Result: outcome u8, group u32.
@@ -27,6 +28,7 @@ import { flag, listOf, oneOf, optional, struct, text, u8, u64 } from "../../wire
 import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
 import { type GroupRecord, readGroup, writeGroup } from "../lifecycle/group-files.js";
 import { type PlacedHost, type Placement, STAGES } from "../placement/placement.js";
+import { Reservations } from "./reservations.js";
 import { isStandInOf } from "./stand-in.js";
 
 const CREATE = 1;
@@ -55,6 +57,7 @@ const OUTCOMES = [
   "superseded",
   "hostRetiring",
   "removing",
+  "restoring",
 ] as const;
 export type ListOutcome = (typeof OUTCOMES)[number];
 
@@ -170,6 +173,21 @@ export class GroupList implements StateMachine {
   placementRevision: Index = 0;
   /** By the index of their commands. */
   readonly marks = new Map<Index, RemovalMark>();
+  readonly reservations = new Reservations({
+    find: (name) => this.find(name),
+    findRemoving: (name) => this.findRemoving(name),
+    has: (group) => this.has(group),
+    admits: (voter) => this.#admits(voter),
+    add: (record) => this.#add(record),
+    beginRemoval: (record) => {
+      this.#unlist(record);
+      this.#addRemoving(record);
+    },
+    dropped: (group) => {
+      this.#changes.push(group);
+      this.lastRemoval = this.knownThrough;
+    },
+  });
 
   get size(): number {
     return this.#byName.size;
@@ -208,6 +226,11 @@ export class GroupList implements StateMachine {
     this.#changes.push(record.group);
   }
 
+  #unlist({ group, name }: GroupRecord): void {
+    this.#byName.delete(name);
+    this.#byNumber.delete(group);
+  }
+
   #checkUnique({ group, name }: GroupRecord): void {
     invariant(
       !this.isTaken(name) && !this.has(group) && !this.isRemoving(group),
@@ -244,7 +267,16 @@ export class GroupList implements StateMachine {
 
   /** True as soon as a removal has begun. Until the list has been applied up to a group's creation, the group's absence means nothing. */
   hasRemoved(group: number): boolean {
-    return group <= this.knownThrough && !this.has(group);
+    return group <= this.knownThrough && !this.has(group) && !this.isReserved(group);
+  }
+
+  isReserved(group: number): boolean {
+    return this.reservations.get(group) !== undefined;
+  }
+
+  /** Whether no group has this name, but a restore may still bring one. It must neither be created, nor be reported as missing. */
+  awaitsRestore(name: string): boolean {
+    return !this.#byName.has(name) && (this.reservations.restore !== null || this.reservations.find(name) !== undefined);
   }
 
   find(name: string): GroupRecord | null {
@@ -270,8 +302,11 @@ export class GroupList implements StateMachine {
     if (kind === REMOVE || kind === BEGIN_REMOVAL) return this.#remove(index, kind, reader);
     if (kind === FREE) return this.#free(index, reader);
     if (kind === MARK) this.marks.set(index, removalMark.read(reader));
+    if (kind === MARK) this.reservations.hostsMarked();
     if (kind === UNMARK) this.marks.delete(reader.u64());
     if (kind === MARK || kind === UNMARK) return encodeOutcome("recorded", 0);
+    const reserved = this.reservations.execute(kind, index, reader);
+    if (reserved !== null) return encodeOutcome(...reserved);
     if (kind !== CREATE) throw new DecodeError("has an unknown type");
     const created = readGroup(reader, index, this.#decode);
     reader.end();
@@ -279,6 +314,7 @@ export class GroupList implements StateMachine {
     if (known !== undefined) return encodeOutcome("exists", known.group);
     const removing = this.#removingByName.get(created.name);
     if (removing !== undefined) return encodeOutcome("removing", removing.group);
+    if (this.awaitsRestore(created.name)) return encodeOutcome("restoring", 0);
     if (created.founding.voters.length === 0 || created.name === "") throw new DecodeError("lists no members");
     if (index > MAX_GROUP) return encodeOutcome("tooMany", 0);
     if (!created.founding.voters.every((id) => this.#admits(id))) return encodeOutcome("hostRetiring", 0);
@@ -293,8 +329,7 @@ export class GroupList implements StateMachine {
     if (removing !== undefined) return encodeOutcome("removing", removing.group);
     const record = this.#byName.get(name);
     if (record === undefined) return encodeOutcome("unknown", 0);
-    this.#byName.delete(name);
-    this.#byNumber.delete(record.group);
+    this.#unlist(record);
     if (kind === BEGIN_REMOVAL) {
       this.#addRemoving(record);
       return encodeOutcome("removing", record.group);
@@ -312,6 +347,7 @@ export class GroupList implements StateMachine {
       this.#removingByName.delete(name);
       this.#changes.push(group);
       this.lastRemoval = index;
+      this.reservations.nameFreed(name);
     }
     return encodeOutcome("removed", 0);
   }
@@ -340,6 +376,7 @@ export class GroupList implements StateMachine {
       placed: { revision: this.placementRevision, placement: this.placement },
       removing: [...this.#removing.values()],
       marks: [...this.marks],
+      reserved: this.reservations.sections(),
     });
   }
 
@@ -357,7 +394,7 @@ export class GroupList implements StateMachine {
   #restoreSection(kind: number, reader: ByteReader): void {
     if (kind === BEGIN_REMOVAL) for (const record of this.#readGroups(reader, reader.u32())) this.#addRemoving(record);
     else if (kind === MARK) this.marks.set(reader.u64(), removalMark.read(reader));
-    else throw new DecodeError("has an unknown section");
+    else if (!this.reservations.restoreSection(kind, reader)) throw new DecodeError("has an unknown section");
   }
 
   *#readGroups(reader: ByteReader, count: number): Iterable<GroupRecord> {
@@ -372,10 +409,12 @@ interface Contents {
   readonly placed: PlacementAt;
   readonly removing: readonly GroupRecord[];
   readonly marks: readonly (readonly [Index, RemovalMark])[];
+  /** Each starts with its kind. */
+  readonly reserved: readonly Uint8Array[];
 }
 
 /** An empty list has one chunk too, which carries its index. */
-function* chunksOf({ knownThrough, groups, placed, marks, removing }: Contents): Iterable<Uint8Array> {
+function* chunksOf({ knownThrough, groups, placed, marks, removing, reserved }: Contents): Iterable<Uint8Array> {
   for (let from = 0; from === 0 || from < groups.length; from += GROUPS_PER_CHUNK) {
     const writer = new ByteWriter();
     writer.u64(knownThrough);
@@ -383,6 +422,7 @@ function* chunksOf({ knownThrough, groups, placed, marks, removing }: Contents):
     if (from === 0 && placed.revision > 0) placementAt.write(writer, placed);
     yield writer.finish();
   }
+  for (const section of reserved) yield sectionOf(knownThrough, section[0] ?? 0, (writer) => writer.raw(section.subarray(1)));
   for (const [index, mark] of marks)
     yield sectionOf(knownThrough, MARK, (writer) => {
       writer.u64(index);

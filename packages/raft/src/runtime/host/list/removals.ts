@@ -17,7 +17,7 @@ import type { PeerHello } from "../../ports.js";
 import { type Timer, Timers } from "../../timers.js";
 import type { StopReport } from "../../wire/notes.js";
 import { encodeNote, MAX_REPORTS } from "../../wire/payload.js";
-import { electionTimeouts, groupsText, hostsOf, hostsText, listOf, ownIdOf, type Root } from "../host-view.js";
+import { electionTimeouts, groupsText, hostsOf, hostsText, listOf, ownIdOf, type Root, started } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import type { DurableStops } from "../lifecycle/group-stopper.js";
 import { encodeFree, type GroupList } from "./group-list.js";
@@ -26,6 +26,8 @@ import { judgeStop, type ReceivedStop, type StopVerdict } from "./removal-verdic
 /** All reports are sent and judged again after this many election timeouts, because the hosts may have changed. */
 const REPEAT_TIMEOUTS = 10;
 const MAX_FREED_AT_ONCE = 1024;
+const FORCE_REMOVAL = "removeGroup with force";
+const FORCE_REPLACEMENT = "restoreGroup with replace and force";
 
 /** Why a caller has stopped waiting, or null if the group is free. */
 export type Interruption = "timeout" | "aborted" | "closed" | null;
@@ -191,8 +193,13 @@ export class Removals {
   obstacleTo(group: number): string {
     const list = listOf(this.#root);
     const record = list === "notStarted" ? undefined : list.removing.get(group);
-    const advice = record === undefined ? null : adviceOn([this.#judge()(record)]);
+    const advice = record === undefined ? null : adviceOn([this.#judge()(record)], this.#forcingCall(record));
     return advice ?? this.#root.blocker ?? "it finishes by itself, so wait, or raise timeoutMs";
+  }
+
+  /** A `removeGroup` that comes too late would remove the replacement. */
+  #forcingCall({ name }: GroupRecord): string {
+    return listOf(started(this.#root)).reservations.find(name)?.isFilled === true ? FORCE_REPLACEMENT : FORCE_REMOVAL;
   }
 
   /** The warnings about the removals that have waited for an election timeout. */
@@ -200,12 +207,21 @@ export class Removals {
     const list = listOf(this.#root);
     if (list === "notStarted") return [];
     const judge = this.#judge();
-    const overdue = this.#overdueIn(list).map((record) => ({ name: record.name, verdict: judge(record) }));
-    return ["waiting", "lost"].flatMap((kind) => {
-      const some = overdue.filter(({ verdict }) => verdict.is === kind);
-      const advice = adviceOn(some.map(({ verdict }) => verdict));
-      return advice === null ? [] : `the removal of ${groupsText(some.map(({ name }) => name))} has not finished: ${advice}`;
-    });
+    const overdue = this.#overdueIn(list).map((record) => ({
+      name: record.name,
+      verdict: judge(record),
+      call: this.#forcingCall(record),
+    }));
+    return ["waiting", "lost"].flatMap((kind) =>
+      [FORCE_REMOVAL, FORCE_REPLACEMENT].flatMap((forcing) => {
+        const some = overdue.filter(({ verdict, call }) => verdict.is === kind && call === forcing);
+        const advice = adviceOn(
+          some.map(({ verdict }) => verdict),
+          forcing,
+        );
+        return advice === null ? [] : `the removal of ${groupsText(some.map(({ name }) => name))} has not finished: ${advice}`;
+      }),
+    );
   }
 
   #overdueIn(list: GroupList): readonly GroupRecord[] {
@@ -218,13 +234,13 @@ export class Removals {
 }
 
 /** The harmless remedy comes first. Null if the verdicts need none. */
-function adviceOn(verdicts: readonly StopVerdict[]): string | null {
+function adviceOn(verdicts: readonly StopVerdict[], forcing: string): string | null {
   const hosts = new Set(verdicts.flatMap((verdict) => (verdict.is === "waiting" ? verdict.hosts : [])));
   if (hosts.size > 0)
-    return `it is waiting for ${hostsText(hosts)}. Start these hosts, or check their connections and disks, and it finishes by itself. Only if they are permanently lost, call removeGroup with force`;
+    return `it is waiting for ${hostsText(hosts)}. Start these hosts, or check their connections and disks, and it finishes by itself. Only if they are permanently lost, call ${forcing}`;
   if (!verdicts.some(({ is }) => is === "lost")) return null;
   const voters = new Set(verdicts.flatMap((verdict) => (verdict.is === "lost" ? verdict.voters : [])));
   // A stand-in has no name.
   const names = hostsText(voters).replace(/^, /, "") || "the host that was restoring it";
-  return `voters that were removed from the cluster (${names}) may still be serving. Shut them down, and then call removeGroup with force`;
+  return `voters that were removed from the cluster (${names}) may still be serving. Shut them down, and then call ${forcing}`;
 }

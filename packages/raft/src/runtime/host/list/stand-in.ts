@@ -1,11 +1,11 @@
 /**
- * A group that is being restored has a stand-in as its only voter: a member that does not exist. The group therefore cannot elect a
- * leader while it is empty or partly filled. The last write of the restore replaces the stand-in by the restoring host (fill-group.ts).
+ * A group that release 0.13.0 has restored has a stand-in as its initial voter: a member that does not exist. The last write of that
+ * restore replaced the stand-in by the restoring host, so a group whose restore was interrupted still cannot elect a leader.
  *
  * The stand-in's ID has an empty name, which no host can have, and the incarnation of the restoring host, by which that host
  * recognizes its own unfinished restore after a restart.
  */
-import { type Configuration, type MemberRecord, NO_CONFIGURATION } from "../../../core/membership/configuration.js";
+import type { Configuration } from "../../../core/membership/configuration.js";
 import type { MemberId } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
 import { memberId, memberName } from "../../member-id.js";
@@ -22,17 +22,8 @@ export function isStandInOf(id: MemberId, host: MemberId): boolean {
   return id === withoutName(host);
 }
 
-/** The initial configuration of a group that `host` restores. */
-export function standInFor(host: MemberRecord): Configuration {
-  return soleVoter({ ...host, id: withoutName(host.id) }, false);
-}
-
 export function hasStandIn({ voters }: Pick<Configuration, "voters">): boolean {
   return voters.some((id) => memberName(id) === "");
-}
-
-export function soleVoter(member: MemberRecord, leases: boolean): Configuration {
-  return { ...NO_CONFIGURATION, voters: [member.id], members: [member], leases };
 }
 
 /** Whether this host began to restore the group, and has certainly not finished. Nobody can have written to such a group. */

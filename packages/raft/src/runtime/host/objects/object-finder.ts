@@ -4,6 +4,7 @@
  * 1. A command that succeeds on the initial state creates the object. The list makes concurrent creations one, so no read is needed.
  * 2. Any other call, and a command whose creation is refused, reads the list linearizably, because this host's list may lag.
  * 3. An object that is being removed may still acknowledge writes. It is neither present nor missing, so the call waits, and starts over.
+ *    So does a call to a missing object that a restore may still bring.
  */
 import type { Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
@@ -16,6 +17,7 @@ import { contextsOf } from "../../ports.js";
 import { listOf, msUntil, type Root, started } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import { type GroupCalls, Steps } from "../list/group-calls.js";
+import { awaitRestore } from "../list/restore-waits.js";
 import { nameOfObject, noSuchObject, type ObjectName } from "./names.js";
 import { tryCommand } from "./trial.js";
 
@@ -60,6 +62,7 @@ export function findObject(
       if (list === null) return void fail(error as RaftError);
       const removing = list.findRemoving(object.name);
       if (removing !== null) return void steps.start(() => awaitRemoval(removing));
+      if (list.awaitsRestore(object.name)) return void steps.start(() => awaitRestore(root, object.name, expiresAt, beginAgain));
       const found = list.find(object.name) ?? ifMissing;
       if (found instanceof RaftError) fail(found);
       else settle(null, found);
@@ -67,7 +70,12 @@ export function findObject(
   }
 
   function awaitRemoval({ group }: GroupRecord): GiveUp {
-    return calls.awaitRemoval(object.name, group, expiresAt, (error) => void (error === null ? steps.start(begin) : fail(error)));
+    return calls.awaitRemoval(object.name, group, expiresAt, beginAgain);
+  }
+
+  function beginAgain(error: RaftError | null): void {
+    if (error === null) steps.start(begin);
+    else fail(error);
   }
 
   // The command must not see its caller's async context, as it does not on the leader.

@@ -3,9 +3,8 @@
  * the list records a number of replicas, a host follows it, whatever its own option says.
  */
 import { isPlaceholder } from "../../../core/membership/configuration.js";
-import { isJoint } from "../../../core/membership/quorum.js";
 import type { MemberId } from "../../../core/types.js";
-import { RaftError } from "../../api/errors.js";
+import type { RaftError } from "../../api/errors.js";
 import type { Group } from "../../group/group.js";
 import type { WantedChange } from "../../group/membership/membership.js";
 import { refuseIfStopped } from "../../group/requests.js";
@@ -22,15 +21,13 @@ import { refused } from "../list/group-calls.js";
 import { Announcements } from "./announcements.js";
 import { Mover } from "./mover.js";
 import type { PlacementOptions } from "./options.js";
-import { hostIn, type Placement, retiringIn, takesGroups, votersOf } from "./placement.js";
+import { hostIn, type Placement, retiringIn, votersOf } from "./placement.js";
 import { provisionalPlacement } from "./record-rules.js";
 import { Registrar } from "./registrar.js";
 import { backlogOf, type PlacementStatus, placementStatusOf, type Unmoved } from "./status.js";
 
 /** How many election timeouts a call waits for the list to record a cluster that has just started, or a host that has just joined. */
 const RECORD_TIMEOUTS = 10;
-/** How many election timeouts a restore waits for a group that cannot grow. */
-const GROWTH_TIMEOUTS = 60;
 
 interface Subject extends HostView {
   /** The groups that hold up a retirement, and that no leader reports. */
@@ -162,30 +159,6 @@ export class Placer {
       if (root.clock.now() < deadline) continue;
       const cause = placement === null ? this.#registrar.disagreement : null;
       throw refusal(cause ?? `placement has not recorded ${memberName(host)} yet: try again shortly`, "notPlaced");
-    }
-  }
-
-  /** Waits until a restored group has all its voters. This host may no longer be one of them by then. */
-  *grown(group: Group): Task<void> {
-    const root = this.#root;
-    let [count, grewAt] = [0, 0];
-    for (; ; yield* pause(root)) {
-      const [placement, raft] = [placementOf(root), group.running?.raft];
-      if (placement === null || raft === undefined || group.isNonMember) return;
-      const { configuration } = raft.configurationAt(raft.commitIndex);
-      const wanted = Math.min(placement.replicas, placement.hosts.filter(takesGroups).length);
-      if (!isJoint(configuration) && configuration.voters.length >= wanted) return;
-      const stop = refuseIfStopped(root) ?? refuseIfStopped(group);
-      if (stop?.reason === "groupNotFound") throw stop;
-      const reason = this.mover.reasonOf(group);
-      const now = root.clock.now();
-      // A snapshot takes as long as its size requires, and the mover gives a reason if it stalls.
-      if (configuration.voters.length > count || (configuration.staged !== null && reason === null))
-        [count, grewAt] = [configuration.voters.length, now];
-      if (stop === null && now - grewAt < electionTimeouts(root, GROWTH_TIMEOUTS)) continue;
-      const cause = stop?.message ?? reason ?? "host.status().placement shows why";
-      const message = `the group "${group.name}" was restored, but has only ${count} of its ${wanted} voters (${cause}). The cluster adds the others by itself, so do not repeat the call`;
-      throw new RaftError(stop?.code ?? "votersNotReady", message, { outcome: "executed", retry: "never" });
     }
   }
 }

@@ -23,8 +23,9 @@ import { submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import type { Timer, Timers } from "../../timers.js";
 import type { RoutedError, RoutedReply, RoutedRequest, Seen } from "../../wire/routed-notes.js";
-import { electionTimeouts, isRemoved, ownIdOf, type Root } from "../host-view.js";
+import { electionTimeouts, isRemoved, listOf, ownIdOf, type Root, started } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
+import { awaitRestore } from "../list/restore-waits.js";
 import type { GroupLocator } from "../locating/group-locator.js";
 import { nameTaken, type ObjectName } from "../objects/names.js";
 import type { Found } from "../objects/object-finder.js";
@@ -157,14 +158,30 @@ export class Call implements AttemptOwner {
     this.#startDeadline();
     this.#abandonLookup = submitRead(root, "linearizable", this.request.timeoutMs, (error, list) => {
       if (this.#isSettled) return;
-      if (list !== null) then(list.find(this.request.name));
+      if (list?.awaitsRestore(this.request.name) === true) this.#awaitRestore(then);
+      else if (list !== null) then(list.find(this.request.name));
       else if (error?.code === "timeout") this.giveUp("timeout");
       else this.#finish(error ?? unexplained(), null);
     });
   }
 
+  /** The wait ends by the deadline, and its own error says what it was waiting for. */
+  #awaitRestore(then: (record: GroupRecord | null) => void): void {
+    const { root } = this.#parts;
+    const { name } = this.request;
+    this.#deadline?.cancel();
+    this.#deadline = null;
+    const giveUp = awaitRestore(root, name, this.#expiresAt, (error) => {
+      if (this.#isSettled) return;
+      if (error === null) then(listOf(started(root)).find(name));
+      else this.#finish(error, null);
+    });
+    this.#abandonLookup = () => giveUp("aborted");
+  }
+
   /**
-   * The call has not run, and its group is gone. It never passes to a successor, which may belong to somebody else. This host's list
+   * The call has not run, and its group is gone. It passes to a replacement, but to no other successor, which may belong to somebody else.
+   * This host's list
    * may have lagged, however, so only a majority of the hosts can say that there is no such group. An object is identified by its name
    * alone, so its call starts over.
    */
@@ -173,7 +190,16 @@ export class Call implements AttemptOwner {
     this.#step?.cancel();
     const { kind } = this.request;
     if (kind !== undefined) return this.#findObject({ name, kind });
-    this.#lookUp((successor) => this.#finish(successor === null ? groupRemoved(name) : replaced(name), null));
+    const { root } = this.#parts;
+    this.#lookUp((successor) => {
+      if (successor === null) return this.#finish(groupRemoved(name), null);
+      if (listOf(started(root)).reservations.predecessors.get(successor) !== this.record?.group)
+        return this.#finish(replaced(name), null);
+      this.record = successor;
+      this.#tried = NOBODY;
+      this.#located = null;
+      this.#next(successor, root.clock.now());
+    });
   }
 
   /** Ends the call, with the outcome that its current attempt has by now. */

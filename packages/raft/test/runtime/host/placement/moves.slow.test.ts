@@ -140,13 +140,14 @@ test("a restored group has all its voters when the call resolves, wherever it be
   for (const group of world.groups) expect(world.valuesOf(group)).toEqual(upTo(12));
 });
 
-test("a restore says why its group cannot get all its voters, and the cluster finishes it", () => {
+test("a restore says why its group cannot get all its voters, and can be repeated", () => {
   const world = new PlacedHosts("abc");
   world.kill("c");
   world.run(5000);
-  expect(() => world.restore("a", "r", backupWith(1))).toThrow(/was restored, but has only 2 of its 3 voters \(c is down/);
+  expect(() => world.restore("a", "r", backupWith(1))).toThrow("needs all its voters, which include c");
   world.start("c");
   world.settle();
+  world.restore("a", "r", backupWith(1));
   expect(world.votersOf("r")).toBe("abc");
 });
 

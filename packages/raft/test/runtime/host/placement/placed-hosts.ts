@@ -10,7 +10,7 @@ import type { PlacementStatus } from "../../../../src/runtime/host/placement/sta
 import { memberName } from "../../../../src/runtime/member-id.js";
 import { runTask } from "../../../../src/runtime/task.js";
 import { Fleet } from "../fleet.js";
-import { CHANGE, RecoveryWorld } from "../recovery-world.js";
+import { CHANGE, RecoveryWorld, restoreOn } from "../recovery-world.js";
 import type { Ledger, VirtualHostsOptions } from "../virtual-hosts.js";
 
 type Options = Partial<RaftHostOptions<Ledger>>;
@@ -91,7 +91,7 @@ export class PlacedHosts extends Fleet {
   restore(via: string, group: string, state: SavedState): void {
     const outcomes: (Error | null)[] = [];
     runTask(
-      () => this.at(via).host.restore(group, state),
+      () => restoreOn(this.at(via).host, group, state),
       (error) => outcomes.push(error),
     );
     this.until(`${group} is restored`, () => outcomes.length > 0, 200_000);

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { type Configuration, NO_CONFIGURATION } from "../../../../src/core/membership/configuration.js";
 import { placeholderId } from "../../../../src/runtime/group/membership/membership.js";
 import { decodeOutcome, encodeCreate, encodePlacement, GroupList } from "../../../../src/runtime/host/list/group-list.js";
-import { standInFor } from "../../../../src/runtime/host/list/stand-in.js";
+import { standInId } from "../../../../src/runtime/host/list/stand-in.js";
 import { readPlacement } from "../../../../src/runtime/host/placement/options.js";
 import { type PlacedHost, type Placement, STAGES, votersOf } from "../../../../src/runtime/host/placement/placement.js";
 import { type Announced, nextPlacement } from "../../../../src/runtime/host/placement/record-rules.js";
@@ -132,7 +132,12 @@ describe("the list", () => {
   test("rejects a creation or a restore on a host that is retiring or has retired", () => {
     const list = new GroupList();
     apply(list, encodePlacement(0, placementOn("abcd", "d")));
-    const foundings = [configurationOf("abd"), configurationOf("abe"), standInFor(recordOf("d")), standInFor(recordOf("a"))];
+    // Release 0.13.0 restores a group with a stand-in for its host.
+    const standInFor = (name: string) => {
+      const id = standInId(BigInt(name.charCodeAt(0)));
+      return { ...configurationOf(name), voters: [id], members: [{ ...recordOf(name), id }] };
+    };
+    const foundings = [configurationOf("abd"), configurationOf("abe"), standInFor("d"), standInFor("a")];
     expect(foundings.map((founding) => apply(list, encodeCreate("g", founding)))).toEqual([
       ...Array(3).fill("hostRetiring"),
       "made",

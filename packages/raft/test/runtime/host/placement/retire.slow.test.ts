@@ -5,7 +5,7 @@ import { hostsOf, listOf, placementOf, revisionOf } from "../../../../src/runtim
 import type { Survey } from "../../../../src/runtime/host/locating/group-surveys.js";
 import type { RetirementProgress } from "../../../../src/runtime/host/placement/status.js";
 import { CHANGE } from "../recovery-world.js";
-import { backupWith, namesOf, PlacedHosts } from "./placed-hosts.js";
+import { namesOf, PlacedHosts } from "./placed-hosts.js";
 
 const hostNames = (world: PlacedHosts, via = "a") => namesOf(hostsOf(world.at(via).host.root));
 const isMarked = (world: PlacedHosts, via = "a") => world.status(via).hosts.some(({ retiring }) => retiring);
@@ -54,7 +54,6 @@ test("a stuck retirement names its groups, and can be withdrawn", async () => {
       ?.stuckGroups.map(({ name }) => name)
       .sort(),
   ).toEqual(held);
-  expect(() => world.restore("d", "r", backupWith(1))).toThrow("cannot be created on a host that is retiring");
   await expect(world.settled(api.retire("b"))).rejects.toMatchObject({ reason: "tooFewHosts" });
 
   await world.settled(world.api("b").cancelRetirement("d"));

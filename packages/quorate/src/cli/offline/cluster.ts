@@ -1,0 +1,125 @@
+/**
+ * The commands that back up and restore the groups of running hosts. The host that they connect to does the work, and reads or writes
+ * the files itself. It stops when the command is interrupted.
+ */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { BackupProgress, ClusterBackup, ClusterRestore, GroupFailure } from "@quorate/raft";
+import { type ControlRequest, checkClusterBackup, type GroupsFailed } from "@quorate/raft/internal";
+import { hasLiveNode } from "../../embedded/attach.js";
+import { NodeClient } from "../calls/node-client.js";
+import { CommandFailure, type ExitCode, usage } from "../failure.js";
+import { failureOf, NO_SILENCE_LIMIT } from "../member/retire.js";
+import { printable } from "../output/table.js";
+import { type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
+import { type OfflineHost, report } from "./host.js";
+import { megabytes, type ProgressDisplay, withProgress } from "./progress.js";
+
+type Command<Kind extends OfflineCommand["kind"]> = Extract<OfflineCommand, { readonly kind: Kind }>;
+
+/** Whether a backup is meant for all groups of a running host. */
+export function isOfCluster({ directory, group }: Command<"backup">): boolean {
+  return directory !== undefined && group === undefined && existsSync(join(directory, "groups"));
+}
+
+export async function backUpCluster(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
+  const { file, keep, local = false, directory = "" } = command;
+  if (file === STANDARD_OUTPUT || keep !== undefined)
+    throw usage(
+      `the backup of all groups is a directory, so it cannot use ${keep === undefined ? "standard output" : "--keep"}: name a new directory, or add --group`,
+    );
+  const request = { method: "backupCluster", args: [resolve(file)], options: { local } } as const;
+  const result = await callHost<ClusterBackup>(directory, request, "repeat the command", host);
+  if ("failures" in result) return fail(command, result, host);
+  report(host, command, [`${file}: saved ${countOf(result.groups)}, ${megabytes(result.bytes)}`], { directory: file, ...result });
+  return 0;
+}
+
+export async function checkCluster(command: Command<"check">, host: OfflineHost): Promise<ExitCode> {
+  const { file } = command;
+  const { failures, ...facts } = await withProgress(host, (progress) => checkClusterBackup(file, shownOn(progress)));
+  if (failures.length > 0) return fail(command, { message: `${file} lacks ${countOf(failures.length)}`, failures }, host);
+  const { groups, bytes, clusterId, takenAt } = facts;
+  const line = `${file}: intact, ${countOf(groups)}, ${megabytes(bytes)}; from cluster ${clusterId}, taken ${takenAt}`;
+  report(host, command, [printable(line)], { directory: file, ...facts });
+  return 0;
+}
+
+export async function restoreCluster(command: Command<"restoreCluster">, host: OfflineHost): Promise<ExitCode> {
+  const { file, directory, force } = command;
+  const request = { method: "restoreCluster", args: [resolve(file)], options: { force } } as const;
+  const result = await callHost<ClusterRestore>(directory, request, "repeat the command, through any host", host);
+  if ("failures" in result) return fail(command, result, host);
+  const { groups, restored, removed, skipped } = result;
+  const earlier = restored < groups ? `, of which an earlier run had restored ${groups - restored}` : "";
+  const lines = [
+    ...skipped.map((failure) => `skipped ${lineOf(failure)}`),
+    ...removed.map((name) => `${printable(JSON.stringify(name))} has been removed since it was restored`),
+    `${file}: restored ${countOf(groups)}${earlier}`,
+  ];
+  report(host, command, lines, { directory: file, ...result });
+  return 0;
+}
+
+export async function cancelRestore(command: Command<"cancelRestore">, host: OfflineHost): Promise<ExitCode> {
+  await callHost(command.directory, { method: "cancelRestore" }, "repeat the command", host);
+  report(host, command, ["no restore is in progress, and groups can be created; restored groups remain"], { cancelled: true });
+  return 0;
+}
+
+export async function restoreGroup(command: Command<"restoreGroup">, host: OfflineHost): Promise<ExitCode> {
+  const { group, file, directory, replace, force } = command;
+  if (!existsSync(file)) throw new CommandFailure(`${file}: there is no such file or directory: check the path`);
+  const request = { method: "restoreGroup", args: [group, resolve(file)], options: { replace, force } } as const;
+  const result = await callHost<{ readonly voters: readonly string[] }>(
+    directory,
+    request,
+    "the group is either unchanged or restored",
+    host,
+  );
+  if ("failures" in result) return fail(command, result, host);
+  report(host, command, [printable(`${group} has been restored, and runs on ${result.voters.join(", ")}`)], { group, ...result });
+  return 0;
+}
+
+async function callHost<Result>(
+  directory: string,
+  request: ControlRequest,
+  aftermath: string,
+  host: OfflineHost,
+): Promise<Result | GroupsFailed> {
+  if (!(await hasLiveNode(directory)))
+    throw new CommandFailure(
+      `no host is running in ${directory}: start the hosts, and pass the data directory of one with --data (docs/guides/disaster.md)`,
+    );
+  return await withProgress(host, async (progress) => {
+    progress.aftermath = aftermath;
+    const show = shownOn(progress);
+    try {
+      // An interruption throws in the callback, or else ends the process. Either closes the socket, which stops the host's call.
+      const call = new NodeClient(directory).call(request, NO_SILENCE_LIMIT, ({ item }) => show(item as BackupProgress));
+      return (await progress.unlessInterrupted(call)) as Result | GroupsFailed;
+    } catch (error) {
+      throw failureOf(error, directory);
+    }
+  });
+}
+
+function shownOn(display: ProgressDisplay): (progress: BackupProgress) => void {
+  return ({ activity, done, groups, bytes }) =>
+    display.show(() => `${activity}: ${done} of ${countOf(groups)}${bytes > 0 ? `, ${megabytes(bytes)}` : ""}`);
+}
+
+/** Names every group, although the message has only a few. */
+function fail(command: { readonly json?: boolean }, { message, failures }: GroupsFailed, host: OfflineHost): never {
+  report(host, command, failures.map(lineOf), { failures });
+  throw new CommandFailure(printable(message));
+}
+
+function lineOf({ name, reason }: GroupFailure): string {
+  return printable(`${JSON.stringify(name)}: ${reason}`);
+}
+
+function countOf(groups: number): string {
+  return groups === 1 ? "1 group" : `${groups} groups`;
+}

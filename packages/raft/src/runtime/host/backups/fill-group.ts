@@ -1,0 +1,100 @@
+/**
+ * Writes a backup into the storage of a group that does not run yet. All its voters store the same snapshot and entries, as committed,
+ * so any of them can be the first leader. No configuration of the backup is kept, because its members may still be running.
+ */
+import type { Configuration } from "../../../core/membership/configuration.js";
+import { EMPTY_BYTES, type Entry } from "../../../core/types.js";
+import { executorOf } from "../../api/executor.js";
+import type { Group } from "../../group/group.js";
+import { MachineRunner } from "../../group/machine/machine-runner.js";
+import { SessionTable } from "../../group/session-table/table.js";
+import { BackupReader, type BackupSummary } from "../../group/snapshots/backup-file.js";
+import { restoreFrom } from "../../group/snapshots/restore.js";
+import { BodyReader } from "../../group/snapshots/snapshot-body.js";
+import type { SnapshotWriting } from "../../group/snapshots/snapshot-store.js";
+import type { NodeStorage } from "../../group/storage.js";
+import type { RecoveredGroup } from "../../log/group-log.js";
+import { asError, perform, type Task } from "../../task.js";
+import type { Cancellation } from "./cancellation.js";
+import type { JobContext } from "./transfers.js";
+
+/** A trial applies this many entries per turn. */
+const ENTRIES_PER_TURN = 256;
+
+/** Receives a backup, which ends with an empty chunk. Returns once it is durable. */
+export function* fillGroup(
+  storage: NodeStorage,
+  founding: Configuration,
+  job: JobContext,
+): Task<{ readonly log: RecoveredGroup; readonly checksum: number }> {
+  const entries: Entry[] = [];
+  const { head, last, checksum } = yield* receive(storage, founding, job, (entry) =>
+    entries.push(entry.type === "configuration" ? { ...entry, type: "noop", data: EMPTY_BYTES } : entry),
+  );
+  const hardState = { currentTerm: head.term, votedFor: null, commitIndex: last.index };
+  yield* job.cancellation.wait((done) => {
+    // A full disk is retried, and any other error stops the host, which cancels the job.
+    const log = storage.openLog({ onDurable: () => done(null), onError: () => undefined });
+    log.append({
+      ticket: 1,
+      hardState,
+      hardStateChanged: true,
+      logStart: { position: head.snapshot, keepSuffix: false },
+      entries,
+    });
+  });
+  return { log: { hardState, start: head.snapshot, entries }, checksum };
+}
+
+/** Stores the snapshot, and passes the entries on. */
+function* receive(
+  { files }: NodeStorage,
+  configuration: Configuration,
+  job: JobContext,
+  entry: (entry: Entry) => void,
+): Task<BackupSummary> {
+  const body = new BodyReader();
+  const chunks: ReturnType<BodyReader["push"]>[number][] = [];
+  const reader = new BackupReader({ entry, snapshot: (bytes) => chunks.push(...body.push(bytes)) });
+  let writing = null as SnapshotWriting | null;
+  try {
+    for (let input = job.first; input.length > 0; input = yield* job.reply(EMPTY_BYTES)) {
+      reader.push(input);
+      const { index = 0, term = 0 } = reader.head?.snapshot ?? {};
+      if (index > 0)
+        writing ??= files.begin({ lastIncludedIndex: index, lastIncludedTerm: term, configuration, configurationIndex: 0 });
+      for (const { bytes, part } of chunks.splice(0)) yield* perform((done) => writing?.add(bytes, done, part));
+    }
+    const summary = reader.finish();
+    if (writing !== null) yield* perform((done) => writing?.finish(done));
+    return summary;
+  } catch (error) {
+    writing?.abort();
+    throw error;
+  }
+}
+
+/** Loads a filled group into a state machine that is then discarded, so that a group is never replaced by data that cannot run. */
+export function* tryLoading(
+  { clock, loader }: Group,
+  { files }: NodeStorage,
+  { start, entries }: RecoveredGroup,
+  cancellation: Cancellation,
+): Task<void> {
+  const machine = loader.makeMachine();
+  try {
+    const restored = start.index === 0 ? null : yield* restoreFrom(files, start, machine, (body) => clock.setImmediate(body));
+    restored?.lastChunk();
+    const runner = new MachineRunner(machine, restored?.sessions ?? new SessionTable());
+    for (let from = 0; from < entries.length; from += ENTRIES_PER_TURN) {
+      yield* cancellation.wait((done) => clock.setImmediate(() => done(null)));
+      runner.apply(entries.slice(from, from + ENTRIES_PER_TURN), () => undefined);
+      while (runner.isBusy) runner.applyNext();
+    }
+    const refusal = executorOf(machine)?.refusal ?? null;
+    if (refusal !== null) throw new Error(refusal);
+  } catch (error) {
+    cancellation.check();
+    throw new Error(`the state machine cannot load the backup: ${asError(error).message}`);
+  }
+}

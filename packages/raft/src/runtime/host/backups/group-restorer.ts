@@ -1,0 +1,263 @@
+/**
+ * Restores one group by the rules of ../list/reservations.ts: it reserves the group, sends the backup to all its voters at once, and
+ * publishes it. An attempt that fails before that has changed nothing, and its reservation is dropped.
+ */
+import { ByteReader } from "../../../core/bytes.js";
+import type { MemberId, Micros } from "../../../core/types.js";
+import { RaftError } from "../../api/errors.js";
+import { shown } from "../../api/given-options.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import { notExecuted, unknownOutcome } from "../../group/outcomes.js";
+import { submitProposal, submitRead } from "../../group/requests.js";
+import type { Fill } from "../../offline/backup.js";
+import { asError, type Task, together } from "../../task.js";
+import type { FormatGate } from "../format-gate.js";
+import { electionTimeouts, hostsOf, hostsText, isHostDown, listOf, ownIdOf, type Root, started } from "../host-view.js";
+import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";
+import type { Capacity } from "../list/capacity.js";
+import { type GroupCalls, refused } from "../list/group-calls.js";
+import { decodeOutcome, type GroupList } from "../list/group-list.js";
+import { type Claim, encodeDrop, encodePublish, encodeReserve } from "../list/reservations.js";
+import type { Placer } from "../placement/placer.js";
+import type { Run } from "./run.js";
+import type { Transfers } from "./transfers.js";
+
+/** How many election timeouts a restore waits for the group that has its name to stop. */
+const STOP_TIMEOUTS = 30;
+/** After this many election timeouts, the leader of group 0 drops the reservations of a host that is down. */
+const ORPHAN_TIMEOUTS = 10;
+/** A command is repeated if group 0 changes its leader. */
+const MAX_PROPOSALS = 3;
+
+export interface RestorerParts {
+  readonly root: Root;
+  readonly formats: FormatGate;
+  readonly calls: Pick<GroupCalls<StateMachine>, "finishRemoval" | "initialConfigurationOf">;
+  readonly capacity: Capacity;
+  readonly placer: Placer;
+  readonly transfers: Transfers;
+}
+
+/** A verified backup of one group. */
+export interface GroupBackup extends GroupName {
+  readonly read: Fill;
+  readonly checksum: number;
+}
+
+export interface Wanted extends Omit<Claim, "owner"> {
+  /** The names of the voters, or null for the default. Placement ignores them. */
+  readonly members: readonly string[] | null;
+  /** Frees a group that has the name without waiting for it to stop. */
+  readonly force: boolean;
+}
+
+export class GroupRestorer {
+  readonly #parts: RestorerParts;
+  /** The names for which this host has an attempt in progress. */
+  readonly #active = new Set<string>();
+  /** When each other host was last seen running, or without a reservation. */
+  readonly #seenAt = new Map<MemberId, Micros>();
+  #isDropping = false;
+
+  constructor(parts: RestorerParts) {
+    this.#parts = parts;
+  }
+
+  /** Brings the hosts and the list up to date. Throws if this host cannot restore groups. */
+  *prepare(run: Run): Task<GroupList> {
+    const { root, formats, placer } = this.#parts;
+    yield* run.wait((done) => submitRead(root, "linearizable", undefined, done));
+    const own = started(root).running.raft.id;
+    if (!hostsOf(root).includes(own)) throw refused("unknownMember", "this host is not a member: add it first");
+    if (!(yield* formats.open()))
+      throw new RaftError(
+        "outdated",
+        "groups can be restored only once all hosts have run this release: upgrade and start them",
+        {
+          outcome: "not-executed",
+          retry: "now",
+        },
+      );
+    if (placer.isOn) yield* placer.recorded(own);
+    return listOf(started(root));
+  }
+
+  /** Every command of a restore can be repeated. */
+  *propose(run: Run, command: Uint8Array): Task<ReturnType<typeof decodeOutcome>> {
+    for (let count = 1; ; count += 1)
+      try {
+        const { result } = yield* run.wait<{ readonly result: Uint8Array }>((done) =>
+          submitProposal(this.#parts.root, command, undefined, done),
+        );
+        return decodeOutcome(result);
+      } catch (error) {
+        if (count === MAX_PROPOSALS || !(error instanceof RaftError) || error.retry !== "now") throw error;
+      }
+  }
+
+  /** Returns the group once it has its name, or null if it is a part of a whole backup that was published earlier. */
+  *restore(run: Run, backup: GroupBackup, wanted: Wanted): Task<GroupRecord | null> {
+    const { root, capacity } = this.#parts;
+    const { name } = backup;
+    if (this.#active.has(name))
+      throw refused("invalidArgument", `the group ${shown(name)} is already being restored: await that call`);
+    const founding = this.#votersOf(name, wanted.members);
+    const isTaken = listOf(started(root)).isTaken(name);
+    const endCreation = isTaken ? capacity.reserveExisting(name) : capacity.reserve(name, founding.voters);
+    if (endCreation instanceof RaftError) throw endCreation;
+    this.#active.add(name);
+    try {
+      const record = yield* this.#reserveAndFill(run, backup, founding, wanted);
+      if (record !== null) yield* this.#publish(run, record, wanted.force);
+      return record;
+    } finally {
+      endCreation(null);
+      this.#active.delete(name);
+    }
+  }
+
+  #votersOf(name: string, members: Wanted["members"]): GroupRecord["founding"] {
+    const { root, calls, placer } = this.#parts;
+    const founding = calls.initialConfigurationOf(name, placer.isOn ? null : members);
+    if (founding instanceof RaftError) throw founding;
+    const down = founding.voters.filter((id) => isHostDown(root, id));
+    if (down.length === 0) return founding;
+    throw new RaftError(
+      "votersNotReady",
+      `the group ${shown(name)} needs all its voters, which include ${hostsText(down)}: start those hosts, or remove them from the cluster`,
+      { outcome: "not-executed", retry: "now" },
+    );
+  }
+
+  *#reserveAndFill(run: Run, backup: GroupBackup, founding: GroupRecord["founding"], wanted: Wanted): Task<GroupRecord | null> {
+    const { name, kind } = backup;
+    const owner = started(this.#parts.root).running.raft.id;
+    try {
+      for (;;) {
+        const { outcome, group } = yield* this.propose(run, encodeReserve({ name, kind, founding }, { ...wanted, owner }));
+        if (outcome === "recorded") return null;
+        if (outcome === "made") return yield* this.#fill(run, { group, name, kind, founding }, backup);
+        if (outcome === "removing") yield* this.#awaitStop(run, name, group, wanted.force);
+        else if (outcome === "superseded") run.cancel(takenOver());
+        else if (outcome === "exists") throw groupExists(name, wanted);
+        else if (outcome === "restoring") throw restoreIsOpen();
+        else throw notExecuted("failed", `the list of groups has refused it (${outcome}): try again`, { retry: "now" });
+      }
+    } catch (thrown) {
+      run.check();
+      if (thrown instanceof RaftError && thrown.outcome === "not-executed") throw thrown;
+      const message = `the group ${shown(name)} was not restored: ${asError(thrown).message}`;
+      throw notExecuted("failed", message, { retry: "now", cause: thrown });
+    }
+  }
+
+  *#fill(run: Run, record: GroupRecord, { read, checksum }: GroupBackup): Task<GroupRecord> {
+    const { voters } = record.founding;
+    // A trial needs memory for a whole state, so only one voter makes it.
+    const transfers = voters.map((id, at) =>
+      this.#parts.transfers.open(id, at === record.group % voters.length ? "fillAndLoad" : "fill", record.group, run),
+    );
+    const send = (data?: Uint8Array) =>
+      together(
+        transfers.map((transfer) => () => transfer.exchange(data)),
+        voters.length,
+      );
+    try {
+      yield* read(function* (bytes) {
+        yield* send(bytes);
+        run.advance({ bytes: bytes.length });
+      });
+      const replies = yield* send();
+      if (replies.every(({ data, isLast }) => isLast && new ByteReader(data).u32() === checksum)) return record;
+      throw new Error("the backup was replaced while it was being read");
+    } finally {
+      for (const transfer of transfers) transfer.close();
+    }
+  }
+
+  *#publish(run: Run, { group, name }: GroupRecord, force: boolean): Task<void> {
+    let replaced: number;
+    try {
+      const result = yield* this.propose(run, encodePublish(group));
+      if (result.outcome !== "made") throw new Error("the hosts have changed, or another call has taken its name: try again");
+      replaced = result.group;
+    } catch (thrown) {
+      const code = thrown instanceof RaftError && thrown.code === "closed" ? "closed" : "failed";
+      const message = `the group ${shown(name)} may not have been restored: ${asError(thrown).message}`;
+      throw unknownOutcome(code, message, { retry: "now", cause: thrown });
+    }
+    try {
+      if (replaced !== 0) yield* this.#awaitStop(run, name, replaced, force);
+    } catch (thrown) {
+      const message = `the replacement is stored, and gets its name once the old group has stopped. So far, ${asError(thrown).message}`;
+      throw new RaftError(thrown instanceof RaftError ? thrown.code : "failed", message, { outcome: "executed", retry: "never" });
+    }
+  }
+
+  #awaitStop(run: Run, name: string, group: number, force: boolean): Task<unknown> {
+    const { root, calls } = this.#parts;
+    const expiresAt = root.clock.now() + electionTimeouts(root, STOP_TIMEOUTS);
+    return run.wait((done) => calls.finishRemoval({ name, group }, force, expiresAt, done));
+  }
+
+  /** Returns once one of the group's initial voters has served a read, or the group has been removed. */
+  *awaitService(run: Run, { group, name, founding }: GroupRecord): Task<void> {
+    let failure: Error | null = null;
+    const own = ownIdOf(this.#parts.root);
+    for (const id of founding.voters.toSorted((a, b) => Number(b === own) - Number(a === own))) {
+      const transfer = this.#parts.transfers.open(id, "serve", group, run);
+      try {
+        return void (yield* transfer.exchange());
+      } catch (error) {
+        failure ??= asError(error);
+      } finally {
+        transfer.close();
+      }
+    }
+    const message = `the group ${shown(name)} was restored, but does not serve yet: ${failure?.message}`;
+    throw new RaftError("votersNotReady", message, { outcome: "executed", retry: "never" });
+  }
+
+  /** Called once per heartbeat interval. Drops the reservations that nobody is filling, because they keep their names. */
+  tick(): void {
+    const root = started(this.#parts.root);
+    const { id: own, role } = root.running.raft;
+    const now = root.clock.now();
+    const unfilled = [...listOf(root).reservations.all].filter(({ isFilled }) => !isFilled);
+    for (const id of this.#seenAt.keys()) if (!unfilled.some(({ owner }) => owner === id)) this.#seenAt.delete(id);
+    for (const { owner } of unfilled) if (!this.#seenAt.has(owner) || !isHostDown(root, owner)) this.#seenAt.set(owner, now);
+    const isLost = (id: MemberId): boolean => (this.#seenAt.get(id) ?? now) < now - electionTimeouts(root, ORPHAN_TIMEOUTS);
+    const orphans = unfilled.filter(({ owner, record }) =>
+      owner === own ? !this.#active.has(record.name) : role === "leader" && isLost(owner),
+    );
+    if (this.#isDropping || orphans.length === 0) return;
+    this.#isDropping = true;
+    submitProposal(root, encodeDrop(orphans.map(({ record }) => record.group)), undefined, () => {
+      this.#isDropping = false;
+    });
+  }
+}
+
+export function groupExists(name: string, { mayReplace, part }: Pick<Wanted, "mayReplace" | "part">): RaftError {
+  const remedy = part === null ? "choose another name, or pass replace (--replace)" : "remove that group, and repeat the restore";
+  const message = mayReplace
+    ? `the group ${shown(name)} is not of the same kind as the backup: check the name and the backup`
+    : `the group ${shown(name)} exists, and a restore never overwrites data by default: ${remedy}`;
+  return new RaftError("invalidArgument", message, {
+    outcome: "not-executed",
+    retry: "never",
+    reason: "groupExists",
+    value: name,
+  });
+}
+
+export function restoreIsOpen(): RaftError {
+  const message =
+    "the restore of another backup has not finished: repeat it, or cancel it with host.cancelRestore (quorate restore --cancel)";
+  return new RaftError("changePending", message, { outcome: "not-executed", retry: "never" });
+}
+
+export function takenOver(): RaftError {
+  const message = "the restore was cancelled, or another host has taken it over";
+  return new RaftError("changeCancelled", message, { outcome: "unknown", retry: "never" });
+}

@@ -1,0 +1,172 @@
+/**
+ * The backup of a whole cluster is a directory with a backup file for each group, and `manifest.json`, which is written last. Files are
+ * numbered, so a group's name never becomes a path. The manifest's checksum covers its values and not its layout, and identifies the
+ * backup.
+ */
+import { decodeUtf8, encodeUtf8Lossy } from "../../../core/utf8.js";
+import { hexadecimal } from "../../cluster-id.js";
+import { hash128 } from "../../hash128.js";
+import { ifThere, listFolder, readWhole } from "../../log/read.js";
+import { readBackup } from "../../offline/backup.js";
+import { Refusal } from "../../offline/refusal.js";
+import { type Disk, DiskError } from "../../ports.js";
+import { asError, type Task, together } from "../../task.js";
+import { groupsText } from "../host-view.js";
+
+export const MANIFEST = "manifest.json";
+const PRODUCT = "quorate cluster backup";
+const FORMAT = 1;
+/** Enough for the most groups that a cluster can have, with the longest names. */
+const MAX_BYTES = 256 * 1024 * 1024;
+const MAX_READS = 8;
+/** The number of the run, and that of the file. */
+export const GROUP_FILE = /^[0-9a-f]{8}-\d{6,}\.backup$/;
+
+export interface SavedGroup {
+  readonly name: string;
+  readonly kind: string | null;
+  /** The names of its voters, if a program has chosen them. */
+  readonly members: readonly string[] | null;
+  readonly file: string;
+  readonly bytes: number;
+  readonly checksum: number;
+}
+
+/** A group that a backup or a restore could not handle. */
+export interface GroupFailure {
+  readonly name: string;
+  readonly reason: string;
+}
+
+export interface Manifest {
+  /** The ID of the source cluster. */
+  readonly cluster: string;
+  readonly takenAt: string;
+  readonly groups: readonly SavedGroup[];
+  /** The groups that the latest run could not save. `groups` may have one from an earlier run. */
+  readonly missing: readonly GroupFailure[];
+}
+
+export interface StoredManifest extends Manifest {
+  readonly checksum: string;
+}
+
+/** How far a backup or a restore of all groups has got. */
+export interface BackupProgress {
+  /** A backup only saves. A restore verifies all files, restores the groups, and waits for them to start. */
+  readonly activity: "saving" | "verifying" | "restoring" | "starting";
+  readonly groups: number;
+  /** The groups for which this activity has ended successfully. */
+  readonly done: number;
+  /** The bytes that it has copied so far. */
+  readonly bytes: number;
+}
+
+function checksumOf({ cluster, takenAt, groups, missing }: Manifest): string {
+  const saved = groups.map(({ name, kind, members, file, bytes, checksum }) => [name, kind, members, file, bytes, checksum]);
+  const values = [cluster, takenAt, saved, missing.map(({ name, reason }) => [name, reason])];
+  return hexadecimal(hash128(encodeUtf8Lossy(JSON.stringify(values))));
+}
+
+/** Each group has a line, so that a search for its name shows its file. */
+export function encodeManifest(manifest: Manifest): Uint8Array {
+  const { cluster, takenAt, groups, missing } = manifest;
+  const head = JSON.stringify({ product: PRODUCT, format: FORMAT, checksum: checksumOf(manifest), cluster, takenAt });
+  const lines = (items: readonly object[]): string => items.map((item) => `\n${JSON.stringify(item)}`).join(",");
+  return encodeUtf8Lossy(`${head.slice(0, -1)},\n"missing":[${lines(missing)}],\n"groups":[${lines(groups)}]}\n`);
+}
+
+/** Returns null if the directory has no manifest, or does not exist. */
+export function* findManifest(disk: Disk): Task<StoredManifest | null> {
+  const bytes = yield* ifThere(readWhole(disk, MANIFEST, MAX_BYTES));
+  if (bytes === null) return null;
+  const refusal = (problem: string): Refusal => new Refusal(`${disk.location}/${MANIFEST} ${problem}. Nothing was changed`);
+  const damaged = "is damaged, or was edited: copy it again, or use another backup";
+  let parsed: StoredManifest & { readonly product?: unknown; readonly format?: unknown };
+  try {
+    parsed = { ...(JSON.parse(decodeUtf8(bytes)?.trimStart() ?? "") as StoredManifest) };
+  } catch {
+    throw refusal(`is not JSON in UTF-8, so it ${damaged}`);
+  }
+  if (parsed.product !== PRODUCT) throw refusal("is not the manifest of a Quorate backup: check the path");
+  if (parsed.format !== FORMAT)
+    throw refusal(`does not have format ${FORMAT}, which this version supports: use the version that wrote it, or a newer one`);
+  if (!isWellFormed(parsed) || parsed.checksum !== checksumOf(parsed)) throw refusal(damaged);
+  return parsed;
+}
+
+/** The checksum only detects accidents, so this also keeps every file inside the directory. */
+function isWellFormed({ cluster, takenAt, groups, missing }: Manifest): boolean {
+  const isText = (value: unknown): value is string => typeof value === "string";
+  const isListOf = <T>(list: readonly T[], holds: (item: T) => boolean): boolean =>
+    Array.isArray(list) && list.every((item: T) => item !== null && holds(item));
+  const isSaved = ({ name, kind, members, file }: SavedGroup): boolean =>
+    isText(name) &&
+    (kind === null || isText(kind)) &&
+    (members === null || isListOf(members, isText)) &&
+    isText(file) &&
+    GROUP_FILE.test(file);
+  return (
+    [cluster, takenAt].every(isText) &&
+    isListOf(groups, isSaved) &&
+    new Set(groups.map(({ name }) => name)).size === groups.length &&
+    isListOf(missing, ({ name, reason }) => isText(name) && isText(reason))
+  );
+}
+
+export function* readManifest(disk: Disk): Task<StoredManifest> {
+  let manifest: StoredManifest | null;
+  try {
+    manifest = yield* findManifest(disk);
+  } catch (error) {
+    if (!(error instanceof DiskError) || error.code !== "ENOTDIR") throw error;
+    throw new Refusal(
+      `${disk.location} is a file, not the directory of a cluster's backup: to restore one group, use restoreGroup`,
+    );
+  }
+  if (manifest !== null) return manifest;
+  const isUnfinished = (yield* listFolder(disk, "")).some((name) => GROUP_FILE.test(name));
+  const cause = isUnfinished
+    ? "the backup has not finished: repeat it, or use another one"
+    : "it is not a backup: check the path";
+  throw new Refusal(`${disk.location} has no ${MANIFEST}, so ${cause}. Nothing was changed`);
+}
+
+/** Throws a Refusal unless the group's file is intact, and is the one that the manifest describes. */
+export function* verifyGroup(disk: Disk, { file, bytes, checksum, kind }: SavedGroup): Task<void> {
+  const found = yield* ifThere(readBackup(disk, file));
+  if (found === null) throw new Refusal(`${disk.location}/${file} is missing`);
+  if (found.bytes !== bytes || found.checksum !== checksum || (found.head.kind ?? null) !== kind)
+    throw new Refusal(`${disk.location}/${file} belongs to another group or backup`);
+}
+
+/** Returns the groups that the backup lacks, or whose files are not intact. An error of `report` ends the check. */
+export function* verifyGroups(
+  disk: Disk,
+  { groups, missing }: Manifest,
+  report: (progress: BackupProgress) => void,
+): Task<readonly GroupFailure[]> {
+  const failures = missing.map(({ name, reason }) => ({ name, reason: `it was not saved: ${reason}` }));
+  let [done, bytes] = [0, 0];
+  const verify = function* (group: SavedGroup): Task<void> {
+    report({ activity: "verifying", groups: groups.length, done, bytes });
+    try {
+      yield* verifyGroup(disk, group);
+      [done, bytes] = [done + 1, bytes + group.bytes];
+    } catch (error) {
+      failures.push({ name: group.name, reason: asError(error).message });
+    }
+  };
+  yield* together(
+    groups.map((group) => () => verify(group)),
+    MAX_READS,
+  );
+  return failures;
+}
+
+/** Names the first few groups, and gives the first reason. */
+export function failuresText(failures: readonly GroupFailure[]): string {
+  const [first] = failures;
+  const subject = failures.length === 1 ? "" : `${JSON.stringify(first?.name)}: `;
+  return `${groupsText(failures.map(({ name }) => name))} (${subject}${first?.reason})`;
+}

@@ -1,0 +1,82 @@
+/** What a backup and a restore have in common: they handle many groups, report their progress, and can be interrupted. */
+import { RaftError } from "../../api/errors.js";
+import { asError, type Task, together } from "../../task.js";
+import { electionTimeouts, type Root } from "../host-view.js";
+import { Cancellation } from "./cancellation.js";
+import type { BackupProgress, GroupFailure } from "./manifest.js";
+
+/** The groups that have failed are tried again, after a pause that is long enough for an election. */
+const PASSES = 4;
+const PAUSE_TIMEOUTS = 2;
+
+export class Run extends Cancellation {
+  readonly #root: Root;
+  readonly #onProgress: ((progress: BackupProgress) => void) | undefined;
+  #progress: BackupProgress = { activity: "saving", groups: 0, done: 0, bytes: 0 };
+
+  constructor(root: Root, onProgress?: (progress: BackupProgress) => void) {
+    super();
+    this.#root = root;
+    this.#onProgress = onProgress;
+  }
+
+  begin(activity: BackupProgress["activity"], groups: number, done = 0): void {
+    this.report({ activity, groups, done, bytes: 0 });
+  }
+
+  advance({ done = 0, bytes = 0 }): void {
+    const progress = this.#progress;
+    this.report({ ...progress, done: progress.done + done, bytes: progress.bytes + bytes });
+  }
+
+  /** Throws if the run was cancelled, which an error in the program's callback also does. */
+  readonly report = (progress: BackupProgress): void => {
+    this.check();
+    this.#progress = progress;
+    try {
+      this.#onProgress?.(progress);
+    } catch (error) {
+      this.cancel(asError(error));
+    }
+    this.check();
+  };
+
+  *pause(timeouts: number): Task<void> {
+    const timer = this.#root.timers.create();
+    try {
+      yield* this.wait((done) => timer.start(electionTimeouts(this.#root, timeouts), () => done(null)));
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  /** Returns the groups for which `body` has failed in every pass, or with an error that rules out a retry. */
+  *forEach(
+    names: readonly string[],
+    maxConcurrent: number,
+    body: (name: string) => Task<void>,
+    beforePass?: () => Task<void>,
+  ): Task<readonly GroupFailure[]> {
+    const failures = new Map<string, Error>();
+    for (let pass = 0, left = names; pass < PASSES && left.length > 0; pass += 1) {
+      if (pass > 0) yield* this.pause(PAUSE_TIMEOUTS);
+      if (beforePass !== undefined) yield* beforePass();
+      yield* together(
+        left.map((name) => () => this.#attempt(name, body, failures)),
+        maxConcurrent,
+      );
+      left = [...failures].filter(([, error]) => !(error instanceof RaftError && error.retry === "never")).map(([name]) => name);
+    }
+    return Array.from(failures, ([name, { message }]) => ({ name, reason: message })).sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  *#attempt(name: string, body: (name: string) => Task<void>, failures: Map<string, Error>): Task<void> {
+    try {
+      yield* body(name);
+      failures.delete(name);
+    } catch (error) {
+      failures.set(name, asError(error));
+    }
+    this.advance({ done: Number(!failures.has(name)) });
+  }
+}
