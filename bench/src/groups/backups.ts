@@ -23,7 +23,7 @@ async function rowOf(directory: string, groups: number, largeMiB: number, perSec
       const { a, b } = members;
       await settled(members, ALL.length);
       await a.call("create", groups);
-      if (largeMiB > 0) await a.call("fill", "large", largeMiB);
+      if (largeMiB > 0) await a.call("fill", ["large"], largeMiB);
       await settled(members, ALL.length);
       await a.call("startRouting", perSecond);
       await pause(WARM_UP_MS);

@@ -32,7 +32,10 @@ const BACKUP = filled("abcd").backUp("b");
 const manifestOf = (files: Files): Manifest => JSON.parse(new TextDecoder().decode(files.get(MANIFEST))) as Manifest;
 const fileOf = (name: string): string => manifestOf(BACKUP).groups.find((group) => group.name === name)?.file ?? "";
 const failing = (names: readonly string[]): Error =>
-  expect.objectContaining({ reason: "groupsFailed", value: names.map((name): unknown => expect.objectContaining({ name })) }) as Error;
+  expect.objectContaining({
+    reason: "groupsFailed",
+    value: names.map((name): unknown => expect.objectContaining({ name })),
+  }) as Error;
 
 function expectRestored(world: BackupWorld, names = NAMES): void {
   expect(names.map((name) => world.valuesOf(name))).toEqual(names.map((name) => [NAMES.indexOf(name)]));

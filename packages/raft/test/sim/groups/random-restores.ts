@@ -127,8 +127,9 @@ export class RandomRestores {
     if (fault === "reset")
       for (const name of names) if (name !== via) world.network.reset(world.at(via).address, world.at(name).address);
     if (fault !== "kill" && fault !== "losePower") return;
-    for (const name of victims) if (fault === "kill") world.kill(name);
-else world.losePower(name, random);
+    for (const name of victims)
+      if (fault === "kill") world.kill(name);
+      else world.losePower(name, random);
     if (victims.includes(via) && fault === "losePower") world.vault.powerLoss(random);
     world.run(random.below(4000));
     for (const name of victims) world.restart(name);

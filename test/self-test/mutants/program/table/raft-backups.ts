@@ -15,13 +15,6 @@ export const HOST_BACKUPS: readonly Mutant[] = [
       replace: 'for (const { bytes, part } of chunks.splice(0)) if (part === "machine") yield*',
       caughtBy: { file: GROUP, test: "keeps the sessions, so that a retry is not executed again" },
     },
-    {
-      id: "BU02",
-      title: "a restored group keeps the configurations of its backup",
-      find: 'entry.type === "configuration" ?',
-      replace: "entry.index < 0 ?",
-      caughtBy: { file: GROUP, test: "a copy never lists the members of the original" },
-    },
   ]),
   ...bugsIn(`${HOST}/backups/jobs.ts`, CLUSTER, [
     {

@@ -387,7 +387,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "raft?.failed === true",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/list/fill-group.ts", "runtime/host/restore-group", [
+  ...bugsIn("packages/raft/src/runtime/host/backups/fill-group.ts", "runtime/host/restore-group", [
     {
       id: "DR03",
       title: "a restored group keeps the backup's configurations",

@@ -312,7 +312,7 @@ export const RECOVERY: readonly Mutant[] = [
       {
         id: "BK59",
         title: "a host deletes a group that its list has not reached yet",
-        find: 'if (group > list.knownThrough) return "wait";',
+        find: "group > list.knownThrough || ",
         replace: "",
       },
     ],

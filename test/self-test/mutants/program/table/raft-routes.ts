@@ -94,8 +94,8 @@ export const ROUTES: readonly Mutant[] = [
     {
       id: "RT11",
       title: "a host with a stale list reports that a group does not exist",
-      find: "successor === null ?",
-      replace: "successor !== undefined ?",
+      find: "if (successor === null) return",
+      replace: "if (successor === null || successor.group > 0) return",
       caughtBy: named("whose list lags"),
     },
   ]),
