@@ -56,6 +56,7 @@ export const PROMISE_FACE: ReadonlySet<string> = new Set([
   "packages/raft/src/runtime/facade/route.ts",
   "packages/raft/src/runtime/facade/objects-api.ts",
   "packages/raft/src/runtime/facade/membership-api.ts",
+  "packages/raft/src/runtime/api/typed-call.ts",
   "packages/raft/src/runtime/facade/promised.ts",
   "packages/raft/src/runtime/api/node.ts",
   "packages/raft/src/runtime/facade/node-api.ts",

@@ -102,7 +102,7 @@ describe("commands", () => {
   test("a stack overflow, too many changes, an unknown command and foreign bytes each fail alone", async () => {
     const leader = new LocalLeader(counter);
     await expect(leader.client.recurse()).rejects.toThrow(/changed nothing: RangeError: Maximum call stack/);
-    await expect(leader.client.fill(10_000)).rejects.toThrow(/changed nothing: .* more than maxEntryBytes \(65536\): split/);
+    await expect(leader.client.fill(40_000)).rejects.toThrow(/changed nothing: .* more than maxEntryBytes \(65536\): split/);
     const newer = defineMachine({ version: 1, initial: {}, commands: { reset() {} } }).prepare("reset");
     const [unknown, foreign, sum] = leader.run([newer.command, Uint8Array.of(0xc2, 1), add(1)]);
     expect(() => newer.decode(unknown as Uint8Array)).toThrow('the leader, a, has no command "reset", so nothing changed');
@@ -152,7 +152,11 @@ describe("commands", () => {
     });
     const leader = new LocalLeader(diary);
     expect(await leader.client.sum()).toBe(6);
-    expect(leader.log.map(describeCommand)).toEqual(["(last part of the initial state, version 1)", "sum (no changes)"]);
+    expect(leader.log.map(describeCommand)).toEqual([
+      "(last part of the initial state, version 1)",
+      "(first batch entry) (no changes)",
+      "sum (no changes)",
+    ]);
   });
 
   test("a command shadows the built-in method of the same name on `this`, and console.log shows its changes", async () => {

@@ -15,7 +15,7 @@ import { routedQueryOf } from "../../runtime/facade/route.js";
 import { checkState, finished } from "../drafts/stored-tree.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
-import { decodeResult, isSuccess, MAX_NAME_BYTES } from "../values/messages.js";
+import { decodeResult, isSuccess, MAX_NAME_BYTES, withKey } from "../values/messages.js";
 import { localized } from "../values/realms.js";
 import { roundTrip } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
@@ -28,6 +28,7 @@ import type { MachineCommands } from "../versioned/types.js";
 import { createAdmin } from "./admin.js";
 import type { MachineDefinition, MachineOptions, PreparedCommand } from "./definition.js";
 import { EventDelivery } from "./event-delivery.js";
+import { callWithKey } from "./keyed-call.js";
 import { callsByName, type MethodOf } from "./named-queries.js";
 import { bindKind } from "./object-kind.js";
 import { QueryTable } from "./query-table.js";
@@ -79,9 +80,10 @@ export function defineMachine<
   const encode = (name: string, args: unknown[]): Uint8Array =>
     bytesOf(checkCall(codec, name, args, queries.has(name) ? MAX_QUERY_BYTES : MAX_COMMAND_BYTES));
   const methodOf: MethodOf =
-    (target, name, callOptions) =>
+    (target, name, callOptions, key) =>
     async (...args) => {
       const command = checkCall(codec, name, args, MAX_COMMAND_BYTES);
+      if (key !== undefined) return decodeResult(codec, await callWithKey(target, withKey(key, bytesOf(command)), callOptions));
       const result = decodeResult(codec, (await sendCall(target, command, callOptions)).result);
       return result === undefined && !(command instanceof Uint8Array) ? command.result : result;
     };
@@ -105,10 +107,12 @@ export function defineMachine<
   type Definition = MachineDefinition<State, Commands, Events, Queries>;
   const client = (...[node, clientOptions]: Parameters<Definition["client"]>): object => {
     checkNode(node, "client", "use at, and queries instead of read");
-    const { session, ...callOptions } = optionsOf("client", clientOptions);
+    const { session, key, ...callOptions } = optionsOf("client", clientOptions);
     if (session !== undefined && callOptions.onlyInTerm !== undefined)
       throw conflictingOptions("session", "onlyInTerm", "remove one of them");
-    const methods = [...commands.keys()].map((name) => [name, methodOf(session ?? node, name, callOptions)] as const);
+    if (session !== undefined && key !== undefined)
+      throw conflictingOptions("session", "key", "remove one of them, because each makes a retry safe by itself");
+    const methods = [...commands.keys()].map((name) => [name, methodOf(session ?? node, name, callOptions, key)] as const);
     const { caller: _caller, onlyInTerm: _term, ...readOptions } = callOptions;
     const read = rejecting((query: (state: State) => unknown, own?: ReadOptions) =>
       readMachine(node, ofState(query), { ...readOptions, ...optionsOf("read", own), timeLimit: limitOf(query, timeLimit) }),

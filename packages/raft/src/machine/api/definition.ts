@@ -66,8 +66,21 @@ export type QueryThis<Queries> = [Queries] extends [never]
   ? unknown
   : ThisType<Queries & Omit<{ readonly name: string }, keyof Queries>>;
 
+/** Options of a definition's `at`, and of an object. */
+export interface MachineCallOptions extends RouteOptions {
+  /**
+   * Makes a command safe to repeat. For an hour, another call of the same command with this key returns the first result or
+   * `Rejection`, and changes nothing. The client retries unknown outcomes itself until `timeoutMs`. Queries ignore the key.
+   *
+   * ```ts
+   * await bank.at(route, { key: request.id }).transfer("ada", "bob", 30);
+   * ```
+   */
+  readonly key?: string | undefined;
+}
+
 /** Options that apply to every call of a client. */
-export interface MachineClientOptions extends Pick<ProposeOptions, "caller" | "onlyInTerm" | "timeoutMs" | "signal"> {
+export interface MachineClientOptions extends MachineCallOptions, Pick<ProposeOptions, "onlyInTerm"> {
   /** Proposes commands through this session, which retries them and executes each at most once. */
   readonly session?: Pick<Session, "propose">;
 }
@@ -130,7 +143,7 @@ export interface ObjectKind<State, Commands, Events, Queries> {
    * await host.objects.bank("acme", { timeoutMs: 10_000 }).deposit("ada", 100);
    * ```
    */
-  (name: string, options?: RouteOptions): MachineCalls<Commands, Queries>;
+  (name: string, options?: MachineCallOptions): MachineCalls<Commands, Queries>;
   /**
    * Yields the current result of a query, and then each different result, like `watchQuery`. It fails with the reason
    * `groupNotFound` if the object is missing, and ends when the object is removed or this host closes.
@@ -224,7 +237,7 @@ export interface MachineDefinition<State, Commands, Events = Record<never, never
    * const balance = await bank.at(host.route("acme")).balance("ada");
    * ```
    */
-  at(target: MachineTarget<State>, options?: RouteOptions): MachineCalls<Commands, Queries>;
+  at(target: MachineTarget<State>, options?: MachineCallOptions): MachineCalls<Commands, Queries>;
   /**
    * Like `watch`, but for a named query, with its arguments in `args`. With a route, it works on any host, and continues when the
    * group moves or loses a host. It never goes back to an older state, and ends when the group is removed or this host closes.

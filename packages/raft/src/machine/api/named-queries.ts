@@ -5,11 +5,11 @@ import { invalid, shown } from "../../runtime/api/given-options.js";
 import { MAX_QUERY_BYTES, missingCode, type NamedCalls, namedCallsOf } from "../../runtime/api/named-calls.js";
 import type { ProposeOptions, ReadOptions } from "../../runtime/api/node.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
-import { type RoutedQuery, type RouteOptions, routedQueryOf, routeOptionsOf } from "../../runtime/facade/route.js";
+import { type RoutedQuery, routedQueryOf, routeOptionsOf } from "../../runtime/facade/route.js";
 import type { Previous } from "../../runtime/host/routing/call.js";
 import type { MachineCodec } from "../values/codec.js";
 import { decodeResult } from "../values/messages.js";
-import type { WatchQueryOptions } from "./definition.js";
+import type { MachineCallOptions, WatchQueryOptions } from "./definition.js";
 import type { Functions } from "./query-table.js";
 import { failing, hasCode, type MachineQuery, readMachine, stoppable, type WatchedNode, watchMachine } from "./watch.js";
 
@@ -22,6 +22,7 @@ export type MethodOf = (
   target: Pick<WatchedNode, "propose">,
   name: string,
   options: Omit<ProposeOptions, "session">,
+  key: string | undefined,
 ) => (...args: unknown[]) => Promise<unknown>;
 
 export function callsByName(
@@ -31,9 +32,9 @@ export function callsByName(
   encode: Encode,
   methodOf: MethodOf,
 ) {
-  function at(given: unknown, atOptions?: RouteOptions): object {
+  function at(given: unknown, atOptions?: MachineCallOptions): object {
     const target = targetOf("at", given);
-    const options = routeOptionsOf("at", atOptions);
+    const { key, ...options } = routeOptionsOf("at", atOptions);
     const { caller: _caller, ...readOptions } = options;
     const methods: Record<string, unknown> = {};
     const define = (name: string, method: (...args: unknown[]) => Promise<unknown>): void => {
@@ -41,7 +42,7 @@ export function callsByName(
       if (name === "__proto__") Object.defineProperty(methods, name, { value: method, enumerable: true });
       else methods[name] = method;
     };
-    for (const name of commands.keys()) define(name, methodOf(target, name, options));
+    for (const name of commands.keys()) define(name, methodOf(target, name, options, key));
     for (const name of queries.keys())
       define(name, async (...args) => decodeResult(codec, await callQuery(target, calls, encode(name, args), readOptions)));
     return methods;

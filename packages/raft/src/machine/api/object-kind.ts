@@ -3,14 +3,14 @@ import { invalid } from "../../runtime/api/given-options.js";
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
 import type { KindPort } from "../../runtime/facade/objects-api.js";
-import type { RouteOptions } from "../../runtime/facade/route.js";
 import type { EventContext, EventHandling, HandleOptions, MachineAdmin, MachineAdminOptions } from "../versioned/types.js";
+import type { MachineCallOptions } from "./definition.js";
 import { checkHandlers } from "./event-delivery.js";
 import { failing } from "./watch.js";
 
 /** The methods of a definition, without its types. */
 interface Methods {
-  at(target: unknown, options?: RouteOptions): object;
+  at(target: unknown, options?: MachineCallOptions): object;
   watchQuery(target: unknown, query: string, options?: object): AsyncGenerator<unknown, void>;
   handle(node: never, handlers: never, options?: HandleOptions): EventHandling;
   admin(node: never, options?: MachineAdminOptions): object;
@@ -69,6 +69,6 @@ export function bindKind(definition: Methods, port: KindPort): object {
     return { close, [Symbol.asyncDispose]: () => close() };
   }
 
-  const call = (name: string, options?: RouteOptions): object => definition.at(port.route(name), options);
+  const call = (name: string, options?: MachineCallOptions): object => definition.at(port.route(name), options);
   return Object.assign(call, { watch, admin, handle, list: port.list, remove: port.remove });
 }

@@ -6,7 +6,7 @@ import type { Stopwatch, TimeLimit } from "../../runtime/api/time-limit.js";
 import { storedBehind } from "../drafts/plain-copy.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { describeThrown, Rejection } from "../values/errors.js";
-import { encodeFailure, encodeRejection, encodeResult, encodeResultInPlace, splitCommand } from "../values/messages.js";
+import { encodeFailure, encodeRejection, encodeResult, encodeResultInPlace, splitCommand, splitKey } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
 import { type Handler, requireName } from "../versioned/definition.js";
@@ -39,7 +39,7 @@ export class QueryTable implements NamedCalls {
 
   /** Bytes that name nothing are left to the state machine, which reports them in their result. */
   missing(kind: "command" | "query", message: Uint8Array): string | null {
-    const name = splitCommand(message)?.name;
+    const name = splitCommand(splitKey(message)?.command ?? message)?.name;
     const known = kind === "command" ? this.#functions.commands : this.#functions.queries;
     return name === undefined || known.has(name) ? null : `${kind} ${shown(name)}`;
   }

@@ -2,6 +2,7 @@
  * The bytes of a defined machine's commands and results. Logs and session tables store them, so the format must not change.
  *
  * - A command is a marker byte, the length of the name in one byte, the name in UTF-8, and the encoded array of arguments.
+ * - A command with a key is another marker byte, the length of the key u16, the key in UTF-8, and the command. No log stores it.
  * - A result is a type byte and a body. The body is empty for undefined, the encoded `{ result }`, the encoded
  *   `{ message, details }` of a Rejection, or the UTF-8 message of a CommandError. A versioned machine can also refuse a command
  *   without running it. The body is then the code or reason of a RaftError, a space and its message.
@@ -19,6 +20,7 @@ import type { Meter } from "./values.js";
 export const MAX_NAME_BYTES = 255;
 /** Not a valid first byte of UTF-8 text, so JSON that is proposed by mistake is never taken for a command. */
 export const COMMAND = 0xc1;
+const KEYED = 0xc4;
 const RESULT = 0;
 const REJECTION = 1;
 const FAILURE = 2;
@@ -48,6 +50,29 @@ export function splitCommand(bytes: Uint8Array): { readonly name: string; readon
   const end = 2 + (bytes[1] ?? 0);
   if (bytes[0] !== COMMAND || bytes.length < end) return null;
   return { name: decodeText(bytes, 2, end), args: bytes.subarray(end) };
+}
+
+export interface KeyedCommand {
+  readonly key: string;
+  readonly command: Uint8Array;
+}
+
+export function withKey(key: string, command: Uint8Array): Uint8Array {
+  const keyBytes = Buffer.from(key);
+  const bytes = new Uint8Array(3 + keyBytes.length + command.length);
+  bytes.set([KEYED, keyBytes.length, keyBytes.length >>> 8]);
+  bytes.set(keyBytes, 3);
+  bytes.set(command, 3 + keyBytes.length);
+  return bytes;
+}
+
+/** Returns null if the bytes were not produced by `withKey`. */
+export function splitKey(bytes: Uint8Array): KeyedCommand | null {
+  if (bytes[0] !== KEYED) return null;
+  const end = 3 + ((bytes[1] ?? 0) | ((bytes[2] ?? 0) << 8));
+  if (bytes[end] !== COMMAND) return null;
+  // A TextDecoder would drop a leading byte order mark, and so confuse two keys.
+  return { key: Buffer.from(bytes.buffer, bytes.byteOffset + 3, end - 3).toString(), command: bytes.subarray(end) };
 }
 
 export function encodeResult(codec: MachineCodec, result: unknown, meter?: Meter, inspector?: Inspector): Uint8Array {
@@ -80,17 +105,33 @@ export function isFailure(result: Uint8Array): boolean {
   return result[0] === FAILURE;
 }
 
-export type RefusalCode = "notLeader" | "overloaded" | "outdated" | "migrationFailed";
+const KEY_REFUSALS = {
+  keyReused: ["invalidArgument", "never"],
+  keysFull: ["overloaded", "now"],
+  upgradePending: ["outdated", "now"],
+} as const;
+
+export type RefusalCode = "notLeader" | "overloaded" | "outdated" | "migrationFailed" | keyof typeof KEY_REFUSALS;
 
 export function encodeRefusal(code: RefusalCode, message: string): Uint8Array {
   return joined(REFUSAL, encoder.encode(`${code} ${message}`));
 }
+
+export const KEYS_UNSUPPORTED = encodeRefusal(
+  "upgradePending",
+  "a command cannot have a key until every member has been upgraded from release 0.13.0, and all have been up together without holdAtVersion, so nothing changed: finish the upgrade, or call it without a key",
+);
 
 /** Returns null for any other result. */
 export function decodeRefusal(bytes: Uint8Array): RaftError | null {
   if (bytes[0] !== REFUSAL) return null;
   const [code, ...words] = decodeText(bytes.slice(1)).split(" ");
   if (code === "migrationFailed") return migrationFailed(words.join(" "));
+  if (code !== undefined && Object.hasOwn(KEY_REFUSALS, code)) {
+    const reason = code as keyof typeof KEY_REFUSALS;
+    const [errorCode, retry] = KEY_REFUSALS[reason];
+    return new RaftError(errorCode, words.join(" "), { outcome: "not-executed", retry, reason });
+  }
   const retry = code === "outdated" ? "elsewhere" : "now";
   return new RaftError(code as RaftErrorCode, words.join(" "), { outcome: "not-executed", retry });
 }

@@ -3,6 +3,7 @@ import type { Executor } from "../../runtime/api/executor.js";
 import type { StateTree } from "../values/state-tree.js";
 import type { Backlog } from "./backlog.js";
 import type { VersionedDefinition } from "./definition.js";
+import type { KeyTable } from "./key-table.js";
 import type { Header } from "./snapshot.js";
 
 export interface Applied extends Pick<Executor, "code" | "nextMigration" | "objectName" | "refusal"> {
@@ -11,6 +12,7 @@ export interface Applied extends Pick<Executor, "code" | "nextMigration" | "obje
   readonly tree: StateTree;
   readonly timers: Backlog;
   readonly events: Backlog;
+  readonly keys: KeyTable;
   /** How many entries this instance has discarded because they had the wrong base. */
   readonly discarded: number;
   /** True until the state has been logged, or a classic command has been replayed. */

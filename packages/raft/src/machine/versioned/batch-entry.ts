@@ -15,7 +15,7 @@ import { type Change, NONE } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import type { StateTree } from "../values/state-tree.js";
 import { applyBinaryChanges, readBinaryChanges, writeBinaryChanges } from "./binary-changes.js";
-import { BATCH, decodeChanges, decodeSteps, EFFECTS, encodeSteps, type Link, type Step } from "./entries.js";
+import { applyChanges, BATCH, decodeSteps, EFFECTS, encodeSteps, type Link, type Step } from "./entries.js";
 
 /** What a command, a timer or an acknowledgement has done. */
 export interface CommandEffects {
@@ -120,7 +120,7 @@ export function applyBatch(batch: Batch, codec: MachineCodec, tree: StateTree, a
     const parts = readParts(reader);
     reader.string();
     if (parts & BINARY_CHANGES) applyBinaryChanges(reader, tree);
-    else if (parts & ENCODED_CHANGES) for (const change of decodeChanges(codec, reader.blob())) tree.apply(change);
+    else if (parts & ENCODED_CHANGES) applyChanges(codec, reader.blob(), tree);
     if (parts & STEPS) apply(decodeSteps(reader.blob()));
   }
   if (!reader.isDone) throw new DecodeError("has more records than slots");

@@ -6,14 +6,15 @@ import { NO_LIMIT, type Overrun, type Stopwatch } from "../../runtime/api/time-l
 import type { Command } from "../../runtime/api/typed-call.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Change, NONE } from "../values/change.js";
-import { encodeFailure, encodeRefusal, splitCommand } from "../values/messages.js";
+import { encodeFailure, encodeRefusal, KEYS_UNSUPPORTED, type KeyedCommand, splitCommand, splitKey } from "../values/messages.js";
 import { InvalidValue } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
 import type { CommandEffects } from "./batch-entry.js";
-import { CommandRunner, type Failure, failureOf } from "./command-run.js";
+import { CommandRunner, type Failure, failureOf, type Ran } from "./command-run.js";
 import { decodeAcknowledgement, encodePart, type Part, type Step } from "./entries.js";
 import { EntryWriter, type Oversize } from "./entry-writer.js";
+import type { LeaderKeys } from "./leader-keys.js";
 import { describeFailure } from "./location.js";
 import { describeOversize } from "./oversize.js";
 import type { Pipeline } from "./pipeline.js";
@@ -40,12 +41,21 @@ export class CommandBatch {
   readonly #writer: EntryWriter;
   readonly #pipeline: Pipeline;
   readonly #runner: CommandRunner;
+  readonly #keys: LeaderKeys;
   /** The origin and name of each command that has overrun. */
   readonly #overruns: string[] = [];
 
-  constructor(applied: Applied, pipeline: Pipeline, context: LeaderContext, arena: PayloadArena, listener: BatchListener) {
+  constructor(
+    applied: Applied,
+    pipeline: Pipeline,
+    context: LeaderContext,
+    arena: PayloadArena,
+    keys: LeaderKeys,
+    listener: BatchListener,
+  ) {
     this.#applied = applied;
     this.#context = context;
+    this.#keys = keys;
     this.#listener = listener;
     this.#pipeline = pipeline;
     this.#runner = new CommandRunner(applied, pipeline, context, () => listener.hint());
@@ -86,8 +96,7 @@ export class CommandBatch {
     // The batch is appended as a whole, so each further overrun would delay every caller.
     if (this.#overruns.length >= TOLERATED_OVERRUNS && this.#overruns.includes(`${slot.origin} ${nameOf(command)}`))
       return this.respond(command, encodeRefusal("overloaded", CALLS_OVERRAN), slot);
-    const handled = command instanceof Uint8Array ? decodeAcknowledgement(command) : null;
-    const failure = handled === null ? this.#run(command, NONE, slot) : this.#acknowledge(handled, slot);
+    const failure = command instanceof Uint8Array ? this.#runBytes(command, slot) : this.#run(command, NONE, slot);
     if (failure === null) return;
     if (failure.code !== undefined) return this.respond(command, encodeRefusal(failure.code, failure.message), slot);
     if (failure.hasOverrun === true) this.#overruns.push(`${slot.origin} ${nameOf(command)}`);
@@ -123,6 +132,37 @@ export class CommandBatch {
     return this.#pipeline.seal(encodePart(this.#pipeline.link, part));
   }
 
+  /** Adds a slot of the machine's own, without changes. `name` is for tools. */
+  addSteps(steps: readonly Step[], name = ""): void {
+    this.#write({ name, result: EMPTY, changes: NONE, steps }, PLAIN_SLOT);
+  }
+
+  #runBytes(command: Uint8Array, slot: Slot): Failure | null {
+    const handled = decodeAcknowledgement(command);
+    if (handled !== null) return this.#acknowledge(handled, slot);
+    const keyed = splitKey(command);
+    return keyed === null ? this.#run(command, NONE, slot) : this.#runWithKey(keyed, slot);
+  }
+
+  #runWithKey(keyed: KeyedCommand, slot: Slot): Failure | null {
+    let found: ReturnType<LeaderKeys["find"]>;
+    try {
+      found = this.hasSlots ? this.#keys.find(keyed) : KEYS_UNSUPPORTED;
+    } catch (error) {
+      return failureOf({ title: `the command ${nameOf(keyed.command)}` }, describeFailure(error));
+    }
+    if (found instanceof Uint8Array) {
+      const repeated = { title: `the command ${nameOf(keyed.command)}`, name: nameOf(keyed.command), result: found };
+      return this.#log({ ...repeated, changes: NONE, steps: NONE }, slot);
+    }
+    const ran = this.#runner.run(keyed.command, NONE);
+    const stored = "message" in ran ? ran : this.#keys.store(ran, found);
+    if ("message" in stored) return stored;
+    const failure = this.#log(stored.ran, slot);
+    if (failure === null) this.#keys.stage(stored.key);
+    return failure;
+  }
+
   #acknowledge(ids: readonly number[], slot: Slot): Failure | null {
     const steps = ids.map((id): Step => ({ kind: "remove", backlog: "events", id }));
     const oversize = this.#write({ name: "", result: EMPTY, changes: NONE, steps }, slot);
@@ -132,7 +172,10 @@ export class CommandBatch {
   /** `before` are the effects that remain even if the command is rejected. */
   #run(command: Command, before: readonly Step[], slot: Slot): Failure | null {
     const ran = this.#runner.run(command, before);
-    if ("message" in ran) return ran;
+    return "message" in ran ? ran : this.#log(ran, slot);
+  }
+
+  #log(ran: Ran, slot: Slot): Failure | null {
     try {
       const oversize = this.#write(ran, slot);
       return oversize && failureOf(ran, this.#describe(oversize, ran.changes));
@@ -152,5 +195,5 @@ export class CommandBatch {
 }
 
 function nameOf(command: Command): string {
-  return command instanceof Uint8Array ? (splitCommand(command)?.name ?? "") : command.name;
+  return command instanceof Uint8Array ? (splitCommand(splitKey(command)?.command ?? command)?.name ?? "") : command.name;
 }

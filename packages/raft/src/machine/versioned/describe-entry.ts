@@ -44,6 +44,8 @@ function describe({ name, result, changes, steps, session }: SlotRecord): Descri
   const outcome = [undefined, "rejected", "failed", "refused"][result[0] ?? 0];
   const described = steps.map((step) => {
     if (step.kind === "moves") return "allows moves";
+    if (step.kind === "key") return "stores a key";
+    if (step.kind === "sweep") return "drops expired keys";
     if (step.kind === "version") return `migrates to version ${step.version}`;
     if (step.kind === "add") return step.backlog === "timers" ? "sets a timer" : "emits an event";
     return step.backlog === "timers" ? "removes a timer" : "acknowledges an event";

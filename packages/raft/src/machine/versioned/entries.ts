@@ -5,12 +5,15 @@
  * which the entry was computed. Stamps start at a random number in each pipeline, so two different states do not share one.
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
+import { errorMessage } from "../../core/error-message.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Change, type Move, NONE } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { writeChanges } from "../values/json-writer.js";
 import { COMMAND } from "../values/messages.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
+import type { StateTree } from "../values/state-tree.js";
+import { encodedLengthOf, readKey, type StoredKey, writeKey } from "./key-table.js";
 
 export interface Link {
   readonly base: number;
@@ -25,7 +28,10 @@ export type Step =
   | { readonly kind: "remove"; readonly backlog: BacklogName; readonly id: number }
   | { readonly kind: "version"; readonly version: number }
   /** Allows moves in this entry and all later ones. It also stops an earlier release, which would overlook them. */
-  | { readonly kind: "moves" };
+  | { readonly kind: "moves" }
+  /** These two need entry format 3 (key-table.ts). */
+  | { readonly kind: "key"; readonly key: StoredKey }
+  | { readonly kind: "sweep"; readonly time: number; readonly cutoff: number };
 
 /** The outcome of a command, a timer, an acknowledgement or a small migration. */
 export interface Effects {
@@ -56,7 +62,9 @@ const VERSION = 4;
 const MOVES = 5;
 /** The rest of the entry is the records of a batch (batch-entry.ts). */
 export const BATCH = 6;
-const STEP_BYTES = { add: 13, remove: 9, version: 5, moves: 1 };
+const KEY = 7;
+const SWEEP = 8;
+const STEP_BYTES = { add: 13, remove: 9, version: 5, moves: 1, key: 1, sweep: 17 };
 const EMPTY = new Uint8Array(0);
 
 /**
@@ -94,7 +102,9 @@ export function encodeSteps(steps: readonly Step[]): Uint8Array {
 
 function bytesOfSteps(steps: readonly Step[]): number {
   let length = 0;
-  for (const step of steps) length += STEP_BYTES[step.kind] + (step.kind === "add" ? step.message.length : 0);
+  for (const step of steps)
+    length +=
+      STEP_BYTES[step.kind] + (step.kind === "add" ? step.message.length : step.kind === "key" ? encodedLengthOf(step.key) : 0);
   return length;
 }
 
@@ -102,16 +112,21 @@ function finishWith(writer: ByteWriter, steps: readonly Step[]): Uint8Array {
   for (const step of steps) {
     if (step.kind === "moves") {
       writer.u8(MOVES);
-      continue;
-    }
-    if (step.kind === "version") {
+    } else if (step.kind === "version") {
       writer.u8(VERSION);
       writer.u32(step.version);
-      continue;
+    } else if (step.kind === "key") {
+      writer.u8(KEY);
+      writeKey(writer, step.key);
+    } else if (step.kind === "sweep") {
+      writer.u8(SWEEP);
+      writer.u64(step.time);
+      writer.u64(step.cutoff);
+    } else {
+      writer.u8((step.kind === "add" ? ADD : REMOVE) + BACKLOGS.indexOf(step.backlog));
+      writer.u64(step.kind === "add" ? step.at : step.id);
+      if (step.kind === "add") writer.blob(step.message);
     }
-    writer.u8((step.kind === "add" ? ADD : REMOVE) + BACKLOGS.indexOf(step.backlog));
-    writer.u64(step.kind === "add" ? step.at : step.id);
-    if (step.kind === "add") writer.blob(step.message);
   }
   return writer.finish();
 }
@@ -140,9 +155,11 @@ export function decodeSteps(bytes: Uint8Array): Step[] {
   const steps: Step[] = [];
   while (reader.remaining > 0) {
     const code = reader.u8();
-    if (code > MOVES) throw new DecodeError(`has an effect of the unknown kind ${code}`);
+    if (code > SWEEP || code === BATCH) throw new DecodeError(`has an effect of the unknown kind ${code}`);
     const backlog = BACKLOGS[code % 2] as BacklogName;
     if (code === MOVES) steps.push({ kind: "moves" });
+    else if (code === KEY) steps.push({ kind: "key", key: readKey(reader) });
+    else if (code === SWEEP) steps.push({ kind: "sweep", time: reader.u64(), cutoff: reader.u64() });
     else if (code === VERSION) steps.push({ kind: "version", version: reader.u32() });
     else if (code >= REMOVE) steps.push({ kind: "remove", backlog, id: reader.u64() });
     else steps.push({ kind: "add", backlog, at: reader.u64(), message: reader.blob() });
@@ -219,4 +236,15 @@ export function decodeChanges(codec: MachineCodec, bytes: Uint8Array): Change[] 
     length: Number(length),
     moves: moves?.split(" ").map((move) => move.split(",").map(Number) as unknown as Move) ?? NONE,
   }));
+}
+
+/** Throws a DecodeError, after which the tree must not be used. */
+export function applyChanges(codec: MachineCodec, bytes: Uint8Array, tree: StateTree): void {
+  try {
+    for (const change of decodeChanges(codec, bytes)) tree.apply(change);
+  } catch (error) {
+    throw new DecodeError(
+      `has changes that the codec cannot read, which must be the same on every member: ${errorMessage(error)}`,
+    );
+  }
 }

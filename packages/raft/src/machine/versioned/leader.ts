@@ -10,7 +10,6 @@ import {
   type Batch,
   type LeaderContext,
   type MachineLeader,
-  PLAIN_SLOT,
   pendingMigration,
 } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
@@ -22,7 +21,8 @@ import type { StateTree } from "../values/state-tree.js";
 import { InvalidValue } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import { CommandBatch } from "./command-batch.js";
-import { encodeAcknowledgement, PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
+import { PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
+import { LeaderKeys } from "./leader-keys.js";
 import { describeFailure } from "./location.js";
 import { type Migrated, runMigration, stateChunks } from "./migration.js";
 import { HeapShortage, MigrationBudget } from "./migration-budget.js";
@@ -66,11 +66,13 @@ export class Leader implements MachineLeader {
   /** Holds nothing but this log's entries, because one retained entry keeps a whole buffer alive. */
   readonly #arena = new PayloadArena();
   readonly #warnings: WarningLimit;
+  readonly #keys: LeaderKeys;
 
   constructor(applied: Applied, context: LeaderContext) {
     this.#applied = applied;
     this.#context = context;
     this.#timers = new TimerQueue(applied.timers);
+    this.#keys = new LeaderKeys(applied, context.now ?? (() => Date.now()));
     this.#warnings = new WarningLimit((message) => context.warn(message));
   }
 
@@ -79,9 +81,21 @@ export class Leader implements MachineLeader {
     if (this.#applied.refusal !== null) return Number.POSITIVE_INFINITY;
     if (this.#rewrite !== null || this.#mayChangeVersion() || this.#applied.isPartlyMigrated) return 0;
     if (pendingMigration(this.#applied) !== null) return Number.POSITIVE_INFINITY;
+    if (!isAhead && this.#mustRecordFormat()) return 0;
     const now = Date.now();
     const next = this.#timers.refresh(now);
     return next <= now && next > this.#firstUnappliedDeadline() ? Number.POSITIVE_INFINITY : next - now;
+  }
+
+  sweepMs(): number {
+    const applied = this.#applied;
+    return applied.refusal === null && pendingMigration(applied) === null ? this.#keys.idleMs() : Number.POSITIVE_INFINITY;
+  }
+
+  /** Once the state has recorded the support for batches, keys also work while a member is down. A host needs no such record. */
+  #mustRecordFormat(): boolean {
+    const isOpen = this.#applied.header.entryFormat < BATCH_FORMAT && this.#context.mayUseBatches === undefined;
+    return isOpen && this.#entryFormat() === BATCH_FORMAT;
   }
 
   /** The pipeline drains for a new format, and for a migration that is ready, because that works on the applied state. */
@@ -114,6 +128,7 @@ export class Leader implements MachineLeader {
   #endPipeline(): void {
     if (this.#pipeline?.isApplied === false) this.#timers = new TimerQueue(this.#applied.timers);
     this.#pipeline = null;
+    this.#keys.endPipeline();
   }
 
   /** 52 random bits leave space to count up within the safe integers. */
@@ -126,7 +141,7 @@ export class Leader implements MachineLeader {
     else this.#endPipeline();
     const pipeline = this.#pipeline ?? new Pipeline(this.#applied, this.#randomStamp(), this.#entryFormat());
     const { refusal, header } = this.#applied;
-    const batch = new CommandBatch(this.#applied, pipeline, this.#context, this.#arena, {
+    const batch = new CommandBatch(this.#applied, pipeline, this.#context, this.#arena, this.#keys, {
       failed: (name, message) => this.#warn(name, message),
       hint: () => this.#hint(),
     });
@@ -146,12 +161,15 @@ export class Leader implements MachineLeader {
     if (this.#rewrite !== null || this.#mayChangeVersion()) return running(this.#changeVersion(batch), "hold");
     if (header.version === 0) return responding([], encodeFailure(this.#versionFailure ?? this.#unconverted()));
     // Any other entry makes the members discard the parts of an abandoned migration, and stop reporting it.
-    if (this.#applied.isPartlyMigrated) batch.add(encodeAcknowledgement([]), PLAIN_SLOT);
+    if (this.#applied.isPartlyMigrated) batch.addSteps([]);
     const own = batch.take().entries;
     const failure = pendingMigration(this.#applied) === null ? null : this.#versionFailure;
     if (failure !== null) return responding(own, encodeRefusal("migrationFailed", failure));
     if (own.length > 0) return running(own);
     this.#pipeline = pipeline;
+    const sweep = this.#keys.takeSweep();
+    if (sweep !== null) batch.addSteps([sweep]);
+    else if (!isAhead && this.#mustRecordFormat()) batch.addSteps([], "(first batch entry)");
     return running(this.#fireTimers(batch));
   }
 
@@ -305,7 +323,7 @@ export class Leader implements MachineLeader {
   /** Timers get one slice of each batch, so that many slow timers cannot keep the commands waiting. */
   *#fireTimers(batch: CommandBatch): Generator<Uint8Array | null, void> {
     const now = Date.now();
-    if (this.#timers.refresh(now) > now) return;
+    if (this.#timers.refresh(now) > now) return yield* batch.take().entries;
     const until = Math.min(now, this.#firstUnappliedDeadline());
     let count = 0;
     const step = (): boolean => {

@@ -37,8 +37,8 @@ import { Backlog } from "./backlog.js";
 import { applyBatch, slotsIn } from "./batch-entry.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
 import {
+  applyChanges,
   type DecodedEffects,
-  decodeChanges,
   decodeEffects,
   decodePart,
   isPartEntry,
@@ -46,6 +46,7 @@ import {
   type Part,
   type Step,
 } from "./entries.js";
+import { KeyTable } from "./key-table.js";
 import { Leader } from "./leader.js";
 import { writableCopy } from "./migration.js";
 import { type Finish, runQuery } from "./query.js";
@@ -69,6 +70,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   header: Header = { version: 0, stamp: 0, convertedAt: 0, entryFormat: 1 };
   timers = new Backlog();
   events = new Backlog();
+  keys = new KeyTable();
   code: Executor["code"];
   discarded = 0;
   refusedReads = 0;
@@ -157,7 +159,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
       this.header.entryFormat = BATCH_FORMAT;
       applyBatch({ result, records }, this.codec, this.tree, (each) => this.#applySteps(each, stamp));
     }
-    for (const change of decodeChanges(this.codec, changes)) this.tree.apply(change);
+    applyChanges(this.codec, changes, this.tree);
     this.#applySteps(steps, stamp);
     return result.slice();
   }
@@ -166,6 +168,8 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     for (const step of steps) {
       if (step.kind === "version") this.header.version = step.version;
       else if (step.kind === "remove") this[step.backlog].remove(step.id);
+      else if (step.kind === "key") this.keys.add(step.key);
+      else if (step.kind === "sweep") this.keys.sweep(step.time, step.cutoff);
       else if (step.kind === "moves") this.header.entryFormat = Math.max(this.header.entryFormat, 2);
       else this[step.backlog].add({ id: this[step.backlog].nextId, at: step.at, stamp, message: step.message.slice() });
     }
@@ -241,9 +245,9 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   // ---- Snapshots ----
 
   snapshot(): Iterable<Uint8Array> {
-    const { header, timers, events } = this;
+    const { header, timers, events, keys } = this;
     const state = this.isPristine ? null : this.tree.capture();
-    return writeSnapshot(this.codec, { header, state, timers, events, parts: this.#incoming?.parts ?? [] });
+    return writeSnapshot(this.codec, { header, state, timers, events, keys, parts: this.#incoming?.parts ?? [] });
   }
 
   restore(chunk: Uint8Array, last: boolean): void {
@@ -261,6 +265,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     this.header = reader.header;
     this.timers = reader.timers;
     this.events = reader.events;
+    this.keys = reader.keys;
     this.tree = reader.tree ?? this.tree;
     this.isPristine = reader.tree === null;
     this.#incoming = reader.incoming;

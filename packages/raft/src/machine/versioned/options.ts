@@ -15,7 +15,7 @@ export interface Versioning {
   /** The version at which a new state starts. It is below `version` if `heldInitial` applies. */
   readonly initialVersion: number;
   readonly migrations: ReadonlyMap<number, Migration>;
-  readonly limits: { readonly timers: number; readonly events: number };
+  readonly limits: Required<NonNullable<VersioningOptions<never, unknown>["limits"]>>;
   readonly timeLimit: TimeLimit;
 }
 
@@ -28,7 +28,13 @@ export function checkVersioning(
     throw invalid(
       "defineMachine needs a version: add version: 1. If a cluster already runs this machine, change nothing else, and stop all its members before you upgrade them",
     );
-  const { timers = 1_000_000, events = 100_000 } = readMachineOptions("limits", options.limits);
+  const {
+    timers = 1_000_000,
+    events = 100_000,
+    keyMs = 3_600_000,
+    keyBytes = 128 * 1024 * 1024,
+    keyResultBytes = 64 * 1024,
+  } = readMachineOptions("limits", options.limits);
   const allowed = checkInteger("holdAtVersion", options.holdAtVersion ?? version, 1, version);
   if (options.heldInitial !== undefined && allowed === version)
     throw invalidOption(
@@ -41,7 +47,7 @@ export function checkVersioning(
     allowed,
     initialVersion: options.heldInitial !== undefined ? allowed : version,
     migrations: checkMigrations(options.migrations ?? {}, version),
-    limits: { timers, events },
+    limits: { timers, events, keyMs, keyBytes, keyResultBytes },
     timeLimit: { ms: options.timeLimitMs },
   };
 }

@@ -12,8 +12,9 @@ import { StateTree } from "../values/state-tree.js";
 import { type Kind, kindOfCopy, pathTo } from "../values/values.js";
 import { Backlog, type Item } from "./backlog.js";
 import { decodeChanges, decodeEffects, encodeChanges, encodeEffects, type Step } from "./entries.js";
+import { KeyTable, readKey, writeKey } from "./key-table.js";
 
-/** The replicated fields of a versioned machine, besides its state, timers and events. */
+/** The replicated fields of a versioned machine, besides its state, timers, events and keys. */
 export interface Header {
   /** 0 until the initial or converted state has been logged. */
   version: number;
@@ -31,6 +32,7 @@ export interface SnapshotContents {
   readonly state: Capture | null;
   readonly timers: Backlog;
   readonly events: Backlog;
+  readonly keys: KeyTable;
   /** The parts of a new state that have been applied so far. */
   readonly parts: readonly Uint8Array[];
 }
@@ -38,7 +40,7 @@ export interface SnapshotContents {
 const SNAPSHOT_PREFIX = Uint8Array.of(0xff, ...Buffer.from("QuorateMachine"));
 const FORMAT = 1;
 const CHUNK_BYTES = 1024 * 1024;
-const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7, steps: 8 } as const;
+const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7, steps: 8, keys: 9 } as const;
 const RECORD_HEADER_BYTES = 5;
 const ITEM_RECORD_BYTES = 128 * 1024;
 const STEPS_PER_RECORD = 1024;
@@ -65,17 +67,19 @@ function record(kind: number, bytes: Uint8Array): Uint8Array {
 /** Captures everything that can change before it returns. */
 export function writeSnapshot(
   codec: MachineCodec,
-  { header, state, timers, events, parts }: SnapshotContents,
+  { header, state, timers, events, keys, parts }: SnapshotContents,
 ): Iterable<Uint8Array> {
   const fields = new ByteWriter();
   for (const value of [header.version, header.stamp, header.convertedAt, timers.nextId, events.nextId]) fields.u64(value);
   // Without this byte, a classic member of 0.13.0 would take an unconverted state for an empty one. With it, that member stops. Any
   // member of that release stops if the byte is above 1.
   if (header.entryFormat > 1 || (header.version === 0 && state !== null)) fields.u8(header.entryFormat - 1);
+  if (keys.time > 0) fields.u64(keys.time);
   const records = [
     [Uint8Array.of(...SNAPSHOT_PREFIX, FORMAT, ...record(RECORD.header, fields.finish()))],
-    itemRecords(RECORD.timers, Array.from(timers.items.values())),
-    itemRecords(RECORD.events, Array.from(events.items.values())),
+    listRecords(RECORD.timers, Array.from(timers.items.values()), writeItem),
+    listRecords(RECORD.events, Array.from(events.items.values()), writeItem),
+    listRecords(RECORD.keys, keys.all(), writeKey),
     partRecords([...parts]),
     state === null ? [record(RECORD.end, new Uint8Array(0))] : stateRecords(codec, state, false),
   ];
@@ -88,13 +92,21 @@ function* partRecords(parts: readonly Uint8Array[]): Generator<Uint8Array, void>
   for (const part of parts) yield record(RECORD.part, part);
 }
 
-function* itemRecords(kind: number, items: readonly Item[]): Generator<Uint8Array, void> {
+function writeItem(writer: ByteWriter, { id, at, stamp, message }: Item): void {
+  writer.u64(id);
+  writer.u64(at);
+  writer.u64(stamp);
+  writer.blob(message);
+}
+
+function* listRecords<Each>(
+  kind: number,
+  items: readonly Each[],
+  write: (writer: ByteWriter, item: Each) => void,
+): Generator<Uint8Array, void> {
   let writer = new ByteWriter();
-  for (const { id, at, stamp, message } of items) {
-    writer.u64(id);
-    writer.u64(at);
-    writer.u64(stamp);
-    writer.blob(message);
+  for (const item of items) {
+    write(writer, item);
     if (writer.length < ITEM_RECORD_BYTES) continue;
     yield record(kind, writer.finish());
     writer = new ByteWriter();
@@ -136,6 +148,7 @@ export class RecordReader {
   readonly header: Header = { version: 0, stamp: 0, convertedAt: 0, entryFormat: 1 };
   readonly timers = new Backlog();
   readonly events = new Backlog();
+  readonly keys = new KeyTable();
   readonly steps: Step[] = [];
   tree: StateTree | null = null;
   /** The new state that was being logged when the snapshot was taken. */
@@ -175,6 +188,9 @@ export class RecordReader {
       if (reader.remaining > 0) header.entryFormat = reader.u8() + 1;
       if (header.entryFormat > BATCH_FORMAT)
         throw new Error(`the machine's log has entry format ${header.entryFormat}: upgrade Quorate on this member`);
+      if (reader.remaining > 0) this.keys.time = reader.u64();
+    } else if (kind === RECORD.keys) {
+      while (reader.remaining > 0) this.keys.add(readKey(reader));
     } else if (kind === RECORD.root) {
       this.tree = new StateTree(decode(this.#codec, bytes) as object, true);
     } else if (kind === RECORD.slice && tree !== null) {

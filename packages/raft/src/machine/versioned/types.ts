@@ -39,11 +39,19 @@ export interface VersioningOptions<State, Events> {
   readonly heldInitial?: object | undefined;
   /** Declares the payload type of each event, as in `events: {} as { booked: Booking }`. Only its type is used. */
   readonly events?: Events;
-  /**
-   * A command fails with `overloaded` if it would exceed this number of pending timers (default 1,000,000) or unhandled events
-   * (default 100,000). Each kind is also limited to 256 MiB.
-   */
-  readonly limits?: { readonly timers?: number; readonly events?: number };
+  /** A command that would exceed a limit fails, and changes nothing. */
+  readonly limits?: {
+    /** The number of pending timers. Default: 1,000,000. They are also limited to 256 MiB. */
+    readonly timers?: number;
+    /** The number of unhandled events. Default: 100,000. They are also limited to 256 MiB. */
+    readonly events?: number;
+    /** How long the result of a call with a `key` is stored. Default: an hour. */
+    readonly keyMs?: number;
+    /** The memory for all stored keys and results. Default: 128 MiB. */
+    readonly keyBytes?: number;
+    /** The size of one stored result. Default: 64 KiB. */
+    readonly keyResultBytes?: number;
+  };
 }
 
 /** What commands find in `this`, besides the other commands. A command of the same name takes precedence. */

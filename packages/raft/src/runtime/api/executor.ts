@@ -121,6 +121,8 @@ export interface LeaderContext {
   /** The members of the latest configuration. `code` is null unless the member is connected and has announced it. */
   members(): readonly { readonly name: string; readonly code: CodeVersion | null }[];
   readHeap?(): HeapReading | null;
+  /** Monotonic milliseconds. Default: `Date.now`, which a test machine controls. */
+  readonly now?: () => number;
   nextUint32(): number;
   warn(message: string): void;
 }
@@ -146,6 +148,8 @@ export interface MachineLeader {
    * when a batch could begin, with the same `isAhead`.
    */
   idleMs(isAhead?: boolean): number;
+  /** Milliseconds until a batch should drop expired keys, by `LeaderContext.now`. Call it like `idleMs`. */
+  sweepMs?(): number;
   /** Whether a batch may start or continue now, although entries of this leader's earlier batches are not applied yet. */
   mayRunAhead(): boolean;
   /**

@@ -29,7 +29,13 @@ const MACHINE_OPTIONS = {
       "limits",
     ]),
   },
-  limits: { timers: wholeFrom(1, MAX_BACKLOG), events: wholeFrom(1, MAX_BACKLOG) },
+  limits: {
+    timers: wholeFrom(1, MAX_BACKLOG),
+    events: wholeFrom(1, MAX_BACKLOG),
+    keyMs: wholeFrom(1000, 30 * DAY_MS),
+    keyBytes: wholeFrom(1024, 2 ** 31),
+    keyResultBytes: wholeFrom(1, 2 ** 24),
+  },
   "a page": { after: wholeFrom(0), limit: wholeFrom(1, MAX_PAGE_ITEMS) },
   handle: {
     concurrency: wholeFrom(1, 1024),

@@ -20,6 +20,7 @@ import {
 
 export const DAY_MS = 86_400_000;
 const MAX_CALLER_LENGTH = 256;
+const MAX_KEY_LENGTH = 1024;
 
 export const TIMEOUT: OptionRule = {
   values: `a number above 0 and at most ${DAY_MS}`,
@@ -30,6 +31,12 @@ export const TIMEOUT: OptionRule = {
 export const CALLER: OptionRule = {
   values: `a string of at most ${MAX_CALLER_LENGTH} characters`,
   accepts: (value) => typeof value === "string" && value.length <= MAX_CALLER_LENGTH,
+};
+
+const KEY: OptionRule = {
+  values: `a string of 1 to ${MAX_KEY_LENGTH} characters of valid Unicode`,
+  accepts: (value) =>
+    typeof value === "string" && value !== "" && value.length <= MAX_KEY_LENGTH && !/\p{Surrogate}/u.test(value),
 };
 
 const INDEX = wholeFrom(0);
@@ -76,8 +83,13 @@ const NODE_CALL_OPTIONS = {
   cancelRetirement: REQUEST,
   rebuildReplica: REQUEST,
   metrics: { groups: listOf(STRING) },
-  client: { ...COMMAND, onlyInTerm: INDEX, session: withMethods("the result of `await node.openSession()`", "propose") },
-  at: COMMAND,
+  client: {
+    ...COMMAND,
+    key: KEY,
+    onlyInTerm: INDEX,
+    session: withMethods("the result of `await node.openSession()`", "propose"),
+  },
+  at: { ...COMMAND, key: KEY },
   admin: REQUEST,
   watch: { signal: SIGNAL },
   watchQuery: { signal: SIGNAL, args: { values: "an array of the query's arguments", accepts: Array.isArray } },

@@ -26,7 +26,7 @@ export type ErrorReason =
   | "groupNotFound"
   /** No group or object can be created until an operator adds hosts, removes groups or raises `maxGroups`. */
   | "clusterFull"
-  /** An object, or a group with a name of more than 64 bytes, cannot be created until every host has been upgraded. */
+  /** The call needs every member to be upgraded first: it has a `key`, or creates an object or a group with a long name. */
   | "upgradePending"
   /** A backup or a restore could not handle some groups. `value` lists them all, each with its `name` and `reason`. */
   | "groupsFailed"
@@ -46,6 +46,10 @@ export type ErrorReason =
   | "migrationPending"
   /** The migration that the call needs has failed. Roll back, or deploy a fix. */
   | "migrationFailed"
+  /** The `key` was already used for this command with other arguments. */
+  | "keyReused"
+  /** The stored keys have reached `limits.keyBytes`. */
+  | "keysFull"
   /** Too many commands are still waiting to be committed or applied. */
   | "applyLag"
   /** The cluster is overloaded, and the command was not started because it could not have completed within its timeout. */

@@ -2,6 +2,7 @@
  * A command that a definition's `client` or `at` has called. These calls reveal no log index, so their commands can share an entry, and on
  * the leader they need not be encoded.
  */
+import type { Clock } from "../ports.js";
 import type { ProposeResult } from "./node.js";
 
 /** A call whose arguments the default codec is known to preserve. */
@@ -36,11 +37,11 @@ type Propose<Options> = (command: Uint8Array, options?: Options) => Promise<Prop
 type Call<Options> = (command: Command, options: Options) => Promise<Pick<ProposeResult, "result">>;
 
 /** Keyed by the function, so that a program that replaces `propose` in a wrapper still sees every command, with an index of its own. */
-const CALLS = new WeakMap<object, unknown>();
+const CALLS = new WeakMap<object, { readonly call: unknown; readonly clock: Clock }>();
 
 /** Returns `propose`, and makes `sendCall` use `call` in its place. */
-export function withCalls<Options>(propose: Propose<Options>, call: Call<Options>): Propose<Options> {
-  CALLS.set(propose, call);
+export function withCalls<Options>(propose: Propose<Options>, call: Call<Options>, clock: Clock): Propose<Options> {
+  CALLS.set(propose, { call, clock });
   return propose;
 }
 
@@ -50,6 +51,11 @@ export function sendCall<Options>(
   command: Command,
   options: Options,
 ): ReturnType<Call<Options>> {
-  const call = CALLS.get(target.propose) as Call<Options> | undefined;
+  const call = CALLS.get(target.propose)?.call as Call<Options> | undefined;
   return call === undefined ? target.propose(bytesOf(command), options) : call(command, options);
+}
+
+/** The clock of a node or route, for the pauses between attempts. Undefined for a wrapper. */
+export function clockOf(target: { readonly propose: object }): Clock | undefined {
+  return CALLS.get(target.propose)?.clock;
 }

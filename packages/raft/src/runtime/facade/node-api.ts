@@ -119,7 +119,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
   }
 
   const api: RaftNode<Machine> = {
-    propose: withCalls(rejecting(propose), call),
+    propose: withCalls(rejecting(propose), call, node.clock),
     openSession: rejecting(openSession),
     // A read takes about a microsecond, so the argument array of `rejecting` would be measurable.
     read(query, options) {
@@ -290,6 +290,7 @@ function sessionApi<Machine extends StateMachine>(node: Group, session: ClientSe
     propose: withCalls<ProposeOptions>(
       rejecting((command, options) => propose(command, optionsOf("a session's call", options), true)),
       (command, options) => propose(bytesOf(command), options, false),
+      node.clock,
     ),
     keepAlive: (options) => request("keepAlive", options),
     detach: () => session.detach(),

@@ -50,7 +50,7 @@ export function routedQueryOf(target: unknown): RoutedQuery | undefined {
 }
 
 /** Like `optionsOf`, but explains the options that need the node of a replica. */
-export function routeOptionsOf(call: "at" | "a route's call", given: RouteOptions | undefined): RouteOptions {
+export function routeOptionsOf<Options extends RouteOptions>(call: "at" | "a route's call", given: Options | undefined): Options {
   const { session, onlyInTerm }: Partial<Record<keyof ProposeOptions, unknown>> = given ?? {};
   if (session === undefined && onlyInTerm === undefined) return optionsOf(call, given);
   const option = session === undefined ? "onlyInTerm" : "session";
@@ -82,6 +82,7 @@ export function createRoute<Machine extends StateMachine>(
       submit(false, command instanceof Uint8Array ? new Uint8Array(command) : command, routeOptionsOf("a route's call", options)),
     ),
     (command, options) => submit(true, bytesOf(command), options),
+    root.clock,
   );
 
   const query: RoutedQuery = (message, { signal, timeoutMs }, watch) =>

@@ -60,6 +60,7 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
       };
       return {
         idleMs: (runsAhead) => watched(() => leader.idleMs(runsAhead)),
+        sweepMs: () => leader.sweepMs?.() ?? Number.POSITIVE_INFINITY,
         mayRunAhead: () => watched(() => leader.mayRunAhead()),
         begin(runsAhead) {
           if (runsAhead !== true) pipeline = { position: owner.position(), executed: new Set() };

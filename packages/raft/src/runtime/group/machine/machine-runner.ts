@@ -13,19 +13,12 @@ import { executorOf, malformedEntry, type WithExecutor } from "../../api/executo
 import { countSlots, Slots } from "../../api/slots.js";
 import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../../api/state-machine.js";
 import type { Clock } from "../../ports.js";
-import { type SessionReply, type SessionStep, SessionTable } from "../session-table/table.js";
+import { type AppliedSlots, type SessionReply, type SessionStep, SessionTable } from "../session-table/table.js";
 import { freezeSessions } from "../session-table/table-codec.js";
 import { SLICE_MICROS } from "../shared/time-slices.js";
 import { standInFor } from "./dropped-machine.js";
 import { type CheckpointOwner, changedRecords, recordsOf } from "./durable-machine.js";
 import { checkChunk, checkIterable, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";
-
-/** The outcomes of the commands that share an entry. */
-export interface AppliedSlots {
-  readonly slots: Slots;
-  /** By slot. Null if no slot has a session. */
-  readonly replies: readonly (SessionReply | undefined)[] | null;
-}
 
 /** Called for every applied entry, with the command's result, the outcome of a session request, or those of several commands. */
 export type AppliedCallback = (

@@ -14,7 +14,7 @@
 import { readStamp } from "../../../core/cluster-time.js";
 import { invariant } from "../../../core/invariants.js";
 import { EMPTY_BYTES, type Entry, type Index, type LogPosition, type Micros, type Term } from "../../../core/types.js";
-import type { SessionSlot } from "../../api/slots.js";
+import type { SessionSlot, Slots } from "../../api/slots.js";
 import { decodeSessionRequest, type SessionCommand, type SessionLimits, type SessionRequest } from "./request.js";
 
 /** The outcome of a session request. Only `opened` and `result` can reflect a state change. */
@@ -34,6 +34,13 @@ export type SessionReply =
   | { readonly type: "closed" }
   /** The request could not be decoded, or is invalid. */
   | { readonly type: "malformed" };
+
+/** The outcomes of the commands that share an entry. */
+export interface AppliedSlots {
+  readonly slots: Slots;
+  /** By slot. Null if no slot has a session. */
+  readonly replies: readonly (SessionReply | undefined)[] | null;
+}
 
 /** One entry between the two passes. */
 export interface SessionStep {

@@ -45,7 +45,7 @@ const REFUSALS: ReadonlySet<string> = new Set(["notLeader", "closed", "failed", 
 export function mayRetry(kind: CallKind, { code, outcome, reason }: Pick<RaftError, "code" | "outcome" | "reason">): boolean {
   if (outcome !== "not-executed" || reason === "groupNotFound") return false;
   // Every voter would give the same error.
-  if (reason === "migrationFailed") return kind === "watch";
+  if (reason === "migrationFailed" || reason === "upgradePending") return kind === "watch";
   return REFUSALS.has(code) || reason === "noReplica" || (kind === "watch" && code === "overloaded");
 }
 

@@ -1,0 +1,70 @@
+/** Calls a command that has a `key`. It is safe to repeat, so the client retries it until it knows the outcome, or its time is up. */
+import { RaftError } from "../../runtime/api/errors.js";
+import type { ProposeOptions } from "../../runtime/api/node.js";
+import { clockOf, sendCall } from "../../runtime/api/typed-call.js";
+import { notExecuted } from "../../runtime/group/outcomes.js";
+import { micros } from "../../runtime/group/requests.js";
+import { asUnknown } from "../../runtime/group/sessions/retry-until-known.js";
+import { NOT_A_COMMAND } from "../values/errors.js";
+import { decodeRefusal, encodeFailure, KEYS_UNSUPPORTED } from "../values/messages.js";
+import { backgroundOf, type Timing } from "./timing.js";
+import type { WatchedNode } from "./watch.js";
+
+const FIRST_PAUSE_MS = 5;
+const MAX_PAUSE_MS = 200;
+/** What a leader of release 0.13.0 makes of a command with a key. */
+const NOT_UNDERSTOOD = encodeFailure(NOT_A_COMMAND);
+
+/** Returns the encoded result. */
+export async function callWithKey(
+  target: Pick<WatchedNode, "propose">,
+  message: Uint8Array,
+  options: Omit<ProposeOptions, "session">,
+): Promise<Uint8Array> {
+  const timing = timingOf(target);
+  const deadline = timing.now() + micros(options.timeoutMs) / 1000;
+  let inDoubt = false;
+  for (let [attemptOptions, pauseMs] = [options, FIRST_PAUSE_MS]; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    let error: RaftError;
+    try {
+      // A program's `propose` may transfer the buffer.
+      const { result } = await sendCall(target, message.slice(), attemptOptions);
+      const refusal = decodeRefusal(Buffer.compare(result, NOT_UNDERSTOOD) === 0 ? KEYS_UNSUPPORTED : result);
+      if (refusal === null) return result;
+      error = refusal;
+    } catch (thrown) {
+      if (!(thrown instanceof RaftError)) throw thrown;
+      error = thrown;
+    }
+    inDoubt ||= error.outcome !== "not-executed";
+    if (!isRetried(error, inDoubt, options) || timing.now() + 2 * pauseMs >= deadline) throw acrossAttempts(error, inDoubt);
+    await timing.sleep(pauseMs);
+    const timeoutMs = deadline - timing.now();
+    if (timeoutMs < 1)
+      throw acrossAttempts(notExecuted("timeout", `timeoutMs elapsed after this error: ${error.message}`), inDoubt);
+    attemptOptions = { ...options, timeoutMs };
+  }
+}
+
+function timingOf(target: Pick<WatchedNode, "propose">): Pick<Timing, "now" | "sleep"> {
+  const clock = clockOf(target);
+  if (clock === undefined) {
+    const { timing } = backgroundOf(target);
+    return { now: () => timing.now(), sleep: (ms) => timing.sleep(ms).finally(timing.begin("call")) };
+  }
+  const sleep = (ms: number): Promise<void> => new Promise((resolve) => void clock.setTimer(clock.now() + 1000 * ms, resolve));
+  return { now: () => clock.now() / 1000, sleep };
+}
+
+/** An error that the caller can act on is reported at once, unless only another attempt can tell an earlier one's outcome. */
+function isRetried({ code, reason, retry }: RaftError, inDoubt: boolean, { onlyInTerm = 0 }: ProposeOptions): boolean {
+  if (code === "timeout" || code === "aborted" || (code === "notLeader" && onlyInTerm !== 0)) return false;
+  // The members of a cluster that has just started announce their release within moments.
+  if (reason === "upgradePending" || code === "resultUnavailable") return true;
+  return retry === "now" && (inDoubt || code === "notLeader");
+}
+
+/** If the key belongs to other arguments, no attempt with these can have been executed. */
+function acrossAttempts(error: RaftError, inDoubt: boolean): RaftError {
+  return inDoubt && error.reason !== "keyReused" ? asUnknown(error) : error;
+}

@@ -1,0 +1,201 @@
+/** A `key` makes a command safe to repeat. test/sim/groups checks that under random faults. */
+import { describe, expect, test } from "vitest";
+import { CommandError, defineMachine, Rejection } from "../../src/index.js";
+import { backgroundOf } from "../../src/machine/api/timing.js";
+import { defaultCodec } from "../../src/machine/values/codec.js";
+import { decodeResult, withKey } from "../../src/machine/values/messages.js";
+import { digestOf } from "../../src/machine/versioned/argument-digest.js";
+import type { VersionedMachine } from "../../src/machine/versioned/machine.js";
+import { createTestCluster, createTestMachine } from "../../src/testing.js";
+import { LocalLeader, restored } from "./local.js";
+
+const HOUR = 3_600_000;
+
+const tillOf = (limits = {}, more = {}) =>
+  defineMachine({
+    version: 1,
+    initial: { total: 0, isOpen: true },
+    limits,
+    commands: {
+      add(state, by: number, _note?: unknown) {
+        if (!state.isOpen) throw new Rejection("closed", { total: state.total });
+        state.total += by;
+        return state.total;
+      },
+      addAgain: (state, by: number) => (state.total += by),
+      setOpen: (state, isOpen: boolean) => (state.isOpen = isOpen),
+      needsOpen(state) {
+        if (!state.isOpen) throw new Error("a bug");
+      },
+      echo: (state, length: number) => "x".repeat(length + 0 * state.total++),
+    },
+    queries: { total: (state) => state.total },
+    ...more,
+  });
+const till = tillOf();
+const keysOf = (machine: unknown) => (machine as VersionedMachine<object>).keys;
+
+describe("a repetition", () => {
+  test("returns the first result, and changes nothing", async () => {
+    const machine = createTestMachine(till);
+    const at = (key?: string) => till.at(machine, { key });
+    expect([await at("a").add(5), await at().add(1), await at("a").add(5), await at("a").total()]).toEqual([5, 6, 5, 6]);
+    expect([await at("b").add(5), await at("a").addAgain(5), await at("\ufeffa").add(5)]).toEqual([11, 16, 21]);
+  });
+
+  test("returns a rejection, but runs again after a bug", async () => {
+    const machine = createTestMachine(till);
+    const keyed = till.at(machine, { key: "a" });
+    await machine.client.setOpen(false);
+    await expect(keyed.add(1)).rejects.toThrow(Rejection);
+    await expect(keyed.needsOpen()).rejects.toThrow(CommandError);
+    await machine.client.setOpen(true);
+    await expect(keyed.add(1)).rejects.toMatchObject({ message: "closed", details: { total: 0 } });
+    await keyed.needsOpen();
+  });
+
+  test("with other arguments is an error, but the order of their keys does not matter", async () => {
+    const keyed = till.at(createTestMachine(till), { key: "a" });
+    await keyed.add(1, { x: 1, tags: new Set(["p", "q"]) });
+    expect(await keyed.add(1, { tags: new Set(["q", "p"]), x: 1 })).toBe(1);
+    const reused = { code: "invalidArgument", reason: "keyReused", outcome: "not-executed", retry: "never" };
+    await expect(keyed.add(2, { x: 1, tags: new Set(["p", "q"]) })).rejects.toMatchObject(reused);
+    expect(await keyed.total()).toBe(1);
+  });
+
+  test("is recognized in the same batch, ahead of the applied state, and after a snapshot, but not after a lost entry", () => {
+    const leader = new LocalLeader(till).settle();
+    const add = (key: string) => withKey(key, till.prepare("add", 1).command);
+    const values = (results: readonly (Uint8Array | undefined)[]) =>
+      results.map((each) => decodeResult(defaultCodec, each as Uint8Array));
+    const first = leader.batch([add("a"), add("a")]);
+    const second = leader.batch([add("b"), add("a")], true);
+    expect(values(leader.apply(first))).toEqual([1, 1]);
+    const third = leader.batch([add("c"), add("b")], true);
+    expect(values(leader.apply([...second, ...third]))).toEqual([2, 1, 3, 2]);
+    leader.batch([add("lost")]);
+    expect(values(leader.run([add("d"), add("lost")]))).toEqual([4, 5]);
+    expect(values(new LocalLeader(till, restored(till, leader.machine)).run([add("b"), add("e")]))).toEqual([2, 6]);
+  });
+});
+
+test("different arguments have different digests", () => {
+  const values = [
+    ...[null, undefined, "null", 0, "0", 0n, 1, false, "", Number.NaN, [], {}, new Map(), new Set(), new Date(0), new Date(1)],
+    ...[
+      [[]],
+      [[], []],
+      [[[]]],
+      [1, 2],
+      [2, 1],
+      [[1], 2],
+      [[1, 2]],
+      ["ab", ""],
+      ["a", "b"],
+      Uint8Array.of(1),
+      Uint8Array.of(1, 0),
+    ],
+    ...[{ a: 1, b: 2 }, { a: 2, b: 1 }, { a: { b: 1 } }, { a: {}, b: 1 }, new Map([["a", 1]]), { a: 1 }, new Set(["a"]), ["a"]],
+    ...["x".repeat(1000), `${"x".repeat(500)}y${"x".repeat(499)}`],
+  ];
+  expect(new Set(values.map((value) => digestOf(defaultCodec, [value]))).size).toBe(values.length);
+});
+
+describe("the limits", () => {
+  test("a key lasts an hour, also across a deploy", async () => {
+    const first = createTestMachine(till);
+    await till.at(first, { key: "a" }).add(1);
+    first.advance(HOUR);
+    expect(await till.at(first, { key: "a" }).add(1)).toBe(1);
+    first.advance(1);
+    expect(await till.at(first, { key: "a" }).add(1)).toBe(2);
+    const next = tillOf({}, { version: 2, migrations: { 2: () => ({ total: 100, isOpen: true }) } });
+    expect(await next.at(first.deploy(next), { key: "a" }).add(1)).toBe(2);
+  });
+
+  test("a full table refuses new keys until old ones expire, and evicts none", async () => {
+    const small = tillOf({ keyBytes: 1024, keyMs: 60_000 });
+    const machine = createTestMachine(small);
+    const add = (key: string) => small.at(machine, { key }).add(1);
+    for (const key of "abcde") await add(key);
+    await expect(add("f")).rejects.toMatchObject({ code: "overloaded", reason: "keysFull", outcome: "not-executed" });
+    expect([await add("a"), await machine.client.add(0)]).toEqual([1, 5]);
+    machine.advance(60_001);
+    await machine.client.add(0);
+    expect(await add("f")).toBe(6);
+  });
+
+  test("a result that cannot be stored fails its command", async () => {
+    const keyed = till.at(createTestMachine(till), { key: "a" });
+    await expect(keyed.echo(70_000)).rejects.toThrow(/changed nothing.*limits\.keyResultBytes/);
+    expect([await keyed.total(), (await keyed.echo(60_000)).length]).toEqual([0, 60_000]);
+  });
+
+  test.each(["", "\ud800", "x".repeat(1025), 5])("an invalid key is refused (%#)", (key) => {
+    expect(() => till.at(createTestMachine(till), { key: key as string })).toThrow(/key is .*1 to 1024 characters/);
+  });
+});
+
+describe("in a cluster", () => {
+  test("the client retries an unknown outcome itself, and the command is applied once", async () => {
+    await using cluster = await createTestCluster(till);
+    const leader = await cluster.leader();
+    const follower = cluster.nodes.find((node) => node !== leader) as typeof leader;
+    cluster.setNetwork({ drop: ({ type }) => type === "ProposeResponse" });
+    const call = till.client(follower, { key: "a", timeoutMs: 20_000 }).add(5);
+    await cluster.until(() => cluster.messages("ProposeResponse").length > 0);
+    await cluster.advance(100);
+    cluster.crash(leader);
+    cluster.setNetwork();
+    expect([await call, await till.at(follower).total()]).toEqual([5, 5]);
+    expect(cluster.messages("ProposeResponse")[0]?.lost).toBe(true);
+  });
+
+  test("an outcome stays unknown if the time runs out after an attempt that may have been executed", async () => {
+    await using cluster = await createTestCluster(till);
+    const leader = await cluster.leader();
+    const [follower, other] = cluster.nodes.filter((node) => node !== leader) as [typeof leader, typeof leader];
+    cluster.setNetwork({ drop: ({ type }) => type === "ProposeResponse" });
+    const call = till
+      .client(backgroundOf(follower).node, { key: "a" })
+      .add(5)
+      .catch((error: unknown) => error);
+    await cluster.until(() => cluster.messages("ProposeResponse").length > 0);
+    for (const node of [leader, other]) cluster.crash(node);
+    await cluster.advance(5100);
+    expect(await call).toMatchObject({ code: "timeout", outcome: "unknown" });
+  });
+
+  test("a key works while a member is down that has been up before, and cannot be combined with a session", async () => {
+    await using cluster = await createTestCluster(till);
+    await cluster.settle();
+    cluster.crash(await cluster.leader());
+    const leader = await cluster.leader();
+    expect(await till.client(leader, { key: "a" }).add(1)).toBe(1);
+    const session = await leader.openSession();
+    expect(() => till.client(leader, { key: "a", session })).toThrow(/session.*key/);
+  });
+
+  test("a key is refused while the members must remain able to return to the previous release", async () => {
+    const held = tillOf({}, { version: 2, holdAtVersion: 1, heldInitial: { total: 0, isOpen: true } });
+    await using cluster = await createTestCluster(held);
+    const call = held.client(await cluster.leader(), { key: "a", timeoutMs: 500 }).add(1);
+    await expect(call).rejects.toMatchObject({ code: "outdated", reason: "upgradePending", outcome: "not-executed" });
+  });
+
+  test("the time without a leader does not count, and an idle group sweeps once", async () => {
+    const brief = tillOf({ keyMs: 10_000 });
+    await using cluster = await createTestCluster(brief);
+    const add = async (key: string) => brief.client(await cluster.leader(), { key }).add(1);
+    await add("a");
+    cluster.partition(...cluster.nodes.map((node) => [node]));
+    await cluster.advance(30_000);
+    cluster.heal();
+    expect([await add("a"), await add("b")]).toEqual([1, 2]);
+    const leader = await cluster.leader();
+    const before = leader.status().lastApplied;
+    await cluster.advance(30_000);
+    expect(leader.status().lastApplied).toBe(before + 1);
+    for (const node of cluster.nodes) expect(await node.read((machine) => keysOf(machine).bytes)).toBe(0);
+  });
+});

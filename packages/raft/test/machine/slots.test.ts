@@ -1,0 +1,146 @@
+/** Commands share entries, and each caller still gets its own outcome. The simulator checks every slot under faults. */
+import { describe, expect, test } from "vitest";
+import { CommandError, defineMachine, Rejection, type Session } from "../../src/index.js";
+import { backgroundOf } from "../../src/machine/api/timing.js";
+import { slotsIn } from "../../src/machine/versioned/batch-entry.js";
+import { decodeEffects } from "../../src/machine/versioned/entries.js";
+import { createTestCluster, type TestClusterOptions } from "../../src/testing.js";
+
+const shop = defineMachine({
+  version: 1,
+  initial: { sold: 0, notes: [] as unknown[] },
+  commands: {
+    sell(state, count: number) {
+      if (count % 7 === 0) throw new Rejection("sold out", { count });
+      if (count % 11 === 0) throw new Error("a bug");
+      return { count, sold: ++state.sold };
+    },
+    note: (state, note: unknown) => state.notes.push(note),
+    take(state, list: number[]) {
+      const first = list.shift();
+      // A proxy cannot be cloned, so the command is called again.
+      return structuredClone(state).sold + (first ?? 0);
+    },
+    soldOnlyOnce: (state) => (state.sold === 0 ? "first" : undefined),
+  },
+});
+
+/** The nodes of a test cluster are wrappers, whose commands share no entries. */
+async function open(nodeOptions: TestClusterOptions["nodeOptions"] = {}) {
+  const cluster = await createTestCluster(shop, { nodeOptions });
+  await cluster.settle();
+  const wrapper = await cluster.leader();
+  const [leader, follower] = [wrapper, cluster.nodes.find((node) => node !== wrapper)].map(
+    (node) => backgroundOf(node as object).node,
+  );
+  async function all<Result>(calls: readonly Promise<Result>[]): Promise<(Result | Error)[]> {
+    let results: (Result | Error)[] | null = null;
+    void Promise.all(calls.map((call) => call.catch((error: Error) => error))).then((values) => (results = values));
+    await cluster.until(() => results !== null);
+    return results as never;
+  }
+  const commandsByEntry = (from: number) =>
+    cluster.log(wrapper).flatMap(({ index, data }) => (index > from ? [slotsIn(data) || 1] : []));
+  return { cluster, wrapper, leader: leader as typeof wrapper, follower: follower as typeof wrapper, all, commandsByEntry };
+}
+
+const range = (length: number): number[] => Array.from({ length }, (_, index) => index + 1);
+
+test.each([
+  ["leader", false],
+  ["leader", true],
+  ["follower", false],
+  ["follower", true],
+] as const)("callers on the %s get their own results, rejections and errors (session: %s)", async (role, hasSession) => {
+  const { cluster, all, commandsByEntry, ...nodes } = await open({ maxSessionRequests: 1000 });
+  await using _ = cluster;
+  const [session] = hasSession ? await all([nodes[role].openSession()]) : [];
+  const client = shop.client(nodes[role], session === undefined ? {} : { session: session as never });
+  const from = nodes.leader.status().lastApplied;
+  const outcomes = await all(range(700).map((count) => client.sell(count)));
+  let sold = 0;
+  for (const [position, outcome] of outcomes.entries()) {
+    const count = position + 1;
+    if (count % 7 === 0) expect(outcome).toMatchObject({ name: "Rejection", details: { count } });
+    else if (count % 11 === 0) expect(outcome).toBeInstanceOf(CommandError);
+    else expect(outcome).toEqual({ count, sold: ++sold });
+  }
+  expect(Math.max(...commandsByEntry(from))).toBe(256);
+  expect(commandsByEntry(from).length).toBeLessThan(20);
+});
+
+test.each(["leader", "follower"] as const)("no two callers on the %s see the same index", async (role) => {
+  const { cluster, all, ...nodes } = await open();
+  await using _ = cluster;
+  const node = nodes[role];
+  const sessions = await all(range(3).map(() => node.openSession()));
+  expect(new Set(sessions.map((session) => (session as Session).id)).size).toBe(3);
+  const { command } = shop.prepare("sell", 1);
+  const calls = range(30).flatMap(() => [
+    node.propose(command),
+    (sessions[0] as Session).propose(command),
+    shop.client(node).sell(1),
+  ]);
+  const indexes = (await all<object>(calls)).flatMap((result) => ("index" in result ? [result.index] : []));
+  expect([indexes.length, new Set(indexes).size]).toEqual([60, 60]);
+});
+
+test("an entry is closed at 64 KiB, and never exceeds maxEntryBytes", async () => {
+  for (const maxEntryBytes of [2048, 1024 * 1024]) {
+    const { cluster, wrapper, leader, all } = await open({ maxEntryBytes });
+    await using _ = cluster;
+    const notes = range(400).map((each) => `${each}${"\u0000é".repeat(each % 200)}${"x".repeat(300)}`);
+    expect(await all(notes.map((note) => shop.client(leader).note(note)))).toEqual(range(400));
+    const largest = Math.max(...cluster.log(wrapper).map(({ data }) => data.length));
+    expect(largest).toBeLessThanOrEqual(Math.min(maxEntryBytes, 6 * 64 * 1024));
+    expect(await shop.client(wrapper).read((state) => state.notes)).toEqual(notes);
+  }
+});
+
+test.each([false, true])("a command that fits only as JSON succeeds (session: %s)", async (hasSession) => {
+  const { cluster, wrapper } = await open({ maxEntryBytes: 2048 });
+  await using _ = cluster;
+  const client = shop.client(wrapper, hasSession ? { session: await wrapper.openSession() } : {});
+  const halves = range(400).map(() => 0.5);
+  expect(await client.note(halves)).toBe(1);
+  expect(decodeEffects(cluster.log(wrapper).at(-1)?.data as Uint8Array)?.records === null).toBe(!hasSession);
+  expect(await client.read((state) => state.notes)).toEqual([halves]);
+});
+
+describe("a typed call on the leader", () => {
+  test("gives each attempt its own arguments, which the caller cannot change", async () => {
+    const { cluster, leader, all } = await open();
+    await using _ = cluster;
+    const list = [1, 2];
+    const call = shop.client(leader).take(list);
+    list[0] = 9;
+    expect(await all([call])).toEqual([1]);
+  });
+
+  test("reports too large arguments like any other", async () => {
+    const { cluster, leader, all } = await open({ maxEntryBytes: 2048 });
+    await using _ = cluster;
+    const [error] = await all([shop.client(leader).note(range(100).map(() => undefined))]);
+    expect(error).toMatchObject({ code: "tooLarge", outcome: "not-executed" });
+  });
+
+  test("is encoded if leadership moves before it runs", async () => {
+    const { cluster, leader, all } = await open();
+    await using _ = cluster;
+    const call = shop.client(leader).sell(1);
+    leader.stepDown();
+    expect(await all([call])).toEqual([{ count: 1, sold: 1 }]);
+    expect(cluster.messages("ProposeRequest").length).toBe(1);
+  });
+});
+
+describe("limits count commands", () => {
+  test("snapshotLogEntries and trailingEntries", async () => {
+    const { cluster, wrapper, leader, all, commandsByEntry } = await open({ snapshotLogEntries: 500, trailingEntries: 100 });
+    await using _ = cluster;
+    for (const _round of range(12)) await all(range(50).map(() => shop.client(leader).sell(1)));
+    await cluster.settle();
+    expect(wrapper.status().snapshotIndex).toBeGreaterThan(0);
+    expect(commandsByEntry(0)).toEqual([50, 50, 50, 50]);
+  });
+});
