@@ -452,7 +452,10 @@ export class Draft {
   }
 
   protected checked(members: readonly Member[], path: readonly unknown[]): readonly Member[] {
-    if (this.scope.codec === defaultCodec && members.every(isPrimitiveMember)) return members;
+    return this.scope.codec === defaultCodec && members.every(isPrimitiveMember) ? members : this.#copied(members, path);
+  }
+
+  #copied(members: readonly Member[], path: readonly unknown[]): readonly Member[] {
     const { codec, meter, placements } = this.scope;
     placements.addMembers(this, members);
     return checkedMembers(codec, this.kind, members, () => this.path, path.length, meter, placements);

@@ -1,32 +1,12 @@
-/** Checks that a decoded change leaves the state a tree of ordinary containers, as every change from a leader does. */
-import { DecodeError } from "../../core/bytes.js";
+/** Checks that a decoded change with moves leaves an array without holes and without an object in two places, as a leader's does. */
 import { headOf, shiftOf } from "./arrays.js";
 import { type Change, NONE } from "./change.js";
-import { isObject, type Kind } from "./values.js";
+import { isObject } from "./values.js";
 
-/** Throws a DecodeError. The members of an array must have numbers as keys. */
-export function checkFit(kind: Kind, container: object, change: Change): void {
-  const { deleted, members, length, moves = NONE } = change;
-  let fits = kind === "array" ? deleted.length === 0 && fitsArray(container as unknown[], change) : length + moves.length === 0;
-  if (kind === "object") {
-    for (let index = 0; index < deleted.length; index += 1) fits &&= typeof deleted[index] === "string";
-    for (const member of members) fits &&= typeof member[0] === "string";
-  }
-  if (!fits) throw new DecodeError(`has a change that does not fit the ${kind} at its path`);
-}
-
-function fitsArray(array: readonly unknown[], change: Change): boolean {
-  const { members, length, moves = NONE } = change;
+/** The members must have numbers as keys, in ascending order and below the new length. */
+export function movesFit(array: readonly unknown[], change: Change): boolean {
+  const { length, moves = NONE } = change;
   const before = array.length - headOf(array);
-  let previous = -1;
-  let appended = 0;
-  for (const member of members) {
-    const index = member[0];
-    if (typeof index !== "number" || !(index > previous && index < length)) return false;
-    if (index >= before) appended += 1;
-    previous = index;
-  }
-  if (moves.length === 0) return before + appended >= length;
   if (moves.some(([to, from, count]) => count === 0 || from + count > before || to + count > length)) return false;
   if (shiftOf(change) > 0) return true;
   const sources = sourcesOf(change, before);

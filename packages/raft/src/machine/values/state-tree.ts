@@ -1,18 +1,32 @@
-/** The committed state of a defined machine. It changes only by `apply`, which keeps snapshots in progress consistent. */
+/** The committed state of a defined machine. Every change goes through a `Place`, which keeps snapshots in progress consistent. */
 
 import { DecodeError } from "../../core/bytes.js";
 import { headOf, LONG_ARRAY, rearrange, removeHead } from "./arrays.js";
 import { Capture, type SliceListener } from "./capture.js";
 import type { Change } from "./change.js";
 import { guarded, MAX_FROZEN_KEYS, makeReadOnly, mapsOfImmutables, unguarded, writableLeaf } from "./read-only.js";
-import { type Kind, kindOfCopy, lookUp, setOwn, shallowCopy } from "./values.js";
+import { isObject, type Kind, kindOfContainer, lookUp, setOwn, shallowCopy } from "./values.js";
 
 /** A member that serves no reads would otherwise freeze everything that has changed since its last snapshot in one step. */
 const MAX_THAWED = 16_384;
+const NO_CONTAINER = "has a change whose path leads to no container";
+
+/** A container that may be changed in place, until the state is next read. */
+export interface Place {
+  readonly parent: Place | null;
+  readonly depth: number;
+  readonly kind: Kind;
+  /** The container as its parent holds it. */
+  readonly container: object;
+  /** The same without its guard, because every operation on a proxy is slow. */
+  readonly target: object;
+  /** Whether it is a map, or inside one. */
+  readonly isInMap: boolean;
+}
 
 export class StateTree {
-  /** Holds the root, which can then be replaced like any other container. */
-  readonly #top: { root: object };
+  #root: object;
+  #rootPlace: Place | null = null;
   readonly isReadOnly: boolean;
   /** Counts the changes. */
   revision = 0;
@@ -27,20 +41,20 @@ export class StateTree {
   /** Takes ownership of `root`. */
   constructor(root: object, isReadOnly: boolean) {
     if (isReadOnly) makeReadOnly(root);
-    this.#top = { root };
+    this.#root = root;
     this.isReadOnly = isReadOnly;
   }
 
   /** The state as ordinary data. If it is read-only, the next change to each array has to copy that array. */
   get root(): object {
     this.#freezeAll();
-    return this.#top.root;
+    return this.#root;
   }
 
   /** The root for the drafts of a query, which hand out only those values directly that are frozen. */
   get queryBase(): object {
     this.#freezeShort();
-    return this.#top.root;
+    return this.#root;
   }
 
   /** Keeps the next changes from reaching the arrays that a query has seen. */
@@ -50,6 +64,7 @@ export class StateTree {
 
   #freezeShort(): void {
     if (this.#thawed.size === 0) return;
+    this.#rootPlace = null;
     for (const container of this.#thawed)
       if (isLongArray(container)) this.#longArrays.add(container);
       else Object.freeze(container);
@@ -62,63 +77,75 @@ export class StateTree {
       removeHead(array);
       Object.freeze(array);
     }
+    this.#rootPlace = null;
     this.#longArrays.clear();
     this.#mustKeepArrays = false;
   }
 
   /** The root for a draft, which needs no protection. */
   get draftBase(): object {
-    return unguarded(this.#top.root);
+    return unguarded(this.#root);
   }
 
-  /**
-   * Takes ownership of the change's values. `isLarge` announces that many more changes will add to the container. `check` can throw to
-   * refuse the change.
-   */
-  apply(change: Change, isLarge = false, check?: (kind: Kind, container: object, change: Change) => void): void {
+  /** Takes ownership of the change's values. `isLarge` announces that many more changes will add to the container. */
+  apply(change: Change, isLarge = false): void {
     const { path, deleted, members } = change;
+    const newKeys = isLarge ? Number.POSITIVE_INFINITY : members.length;
+    let place = this.begin(path.length === 0 ? newKeys : 0);
+    for (const key of path) place = this.enter(place, key, place.depth + 1 === path.length ? newKeys : 0);
+    this.preserve(place);
+    if (place.kind === "array") this.rearrange(place, change);
+    else for (const key of deleted) this.delete(place, key);
+    for (const member of members) this.set(place, member[0], member[1]);
+  }
+
+  /** Starts some changes, and returns the root. `newKeys` says how many keys they may add to it. */
+  begin(newKeys = 0): Place {
     this.revision += 1;
     if (this.#mustKeepArrays) this.#freezeAll();
     if (this.#thawed.size >= MAX_THAWED) this.#freezeShort();
-    /** The maps along the path. Each holds something mutable if a container below it is not going to be frozen. */
-    let maps: object[] | null = null;
-    // Every operation on the proxy of a guarded container is slow, so `target` is the container without it.
-    let container: object = this.#top;
-    let target = container;
-    let kind: Kind = "object";
-    for (let depth = 0; depth <= path.length; depth += 1) {
-      const given = depth === 0 ? "root" : path[depth - 1];
-      const key = kind === "array" ? storedIndex(target, given) : given;
-      const member = kind === "array" ? (target as unknown[])[key as number] : lookUp(kind, target, key);
-      const parent = container;
-      container = member as object;
-      target = unguarded(container);
-      const found = kindOfCopy(target);
-      if (found === null) throw new DecodeError("has a change whose path leads to no container");
-      kind = found;
-      if (kind === "map") maps = maps === null ? [target] : [...maps, target];
-      else if (kind !== "set" && !Object.isExtensible(target)) {
-        const newKeys = depth < path.length ? 0 : isLarge ? Number.POSITIVE_INFINITY : members.length;
-        container = this.#thaw(parent, key, target, newKeys);
-        target = unguarded(container);
+    this.#rootPlace ??= this.#placeOf(this.#root, null, undefined, newKeys);
+    return this.#rootPlace;
+  }
+
+  /** Throws a DecodeError unless the member is a container. */
+  enter(parent: Place, given: unknown, newKeys = 0): Place {
+    const { kind, target } = parent;
+    const key = kind === "array" ? storedIndex(target, given) : given;
+    const member = kind === "array" ? (target as unknown[])[key as number] : lookUp(kind, target, key);
+    if (!isObject(member)) throw new DecodeError(NO_CONTAINER);
+    return this.#placeOf(member, parent, key, newKeys);
+  }
+
+  /** Must be called before the container itself is changed. */
+  preserve({ container }: Place): void {
+    if (this.#captures.size > 0 && !this.#thawed.has(container) && !this.#longArrays.has(container))
+      for (const reference of this.#captures) {
+        const capture = reference.deref();
+        if (capture === undefined) this.#captures.delete(reference);
+        else capture.preserve(container);
       }
-      if (maps !== null && (target !== container || (kind === "array" && isLongArray(target)))) maps = noteMutable(maps);
-    }
-    check?.(kind, target, change);
-    this.#preserve(container);
-    if (kind === "array") {
-      rearrange(target as unknown[], change, this.isReadOnly);
-      const head = headOf(target);
-      for (const member of members) (target as unknown[])[Number(member[0]) + head] = member[1];
-    } else {
-      for (let index = 0; index < deleted.length; index += 1) remove(target, deleted[index]);
-      if (kind === "object") for (const member of members) setOwn(target, member[0] as string, member[1]);
-      else for (const member of members) put(target, member[0], member[1]);
-    }
-    if (!this.isReadOnly) return;
-    let holdsMutable = maps !== null && kind === "array" && isLongArray(target);
-    for (const member of members) if (!makeReadOnly(member[1])) holdsMutable = true;
-    if (holdsMutable && maps !== null) noteMutable(maps);
+  }
+
+  /** Moves the elements of an array, and truncates it. */
+  rearrange(place: Place, change: Change): void {
+    rearrange(place.target as unknown[], change, this.isReadOnly);
+    if (place.isInMap && change.length >= LONG_ARRAY) noteMutable(place);
+  }
+
+  delete({ kind, target }: Place, key: unknown): void {
+    if (kind === "map") Map.prototype.delete.call(target, key);
+    else if (kind === "set") Set.prototype.delete.call(target, key);
+    else Reflect.deleteProperty(target, key as string);
+  }
+
+  /** Takes ownership of the value. */
+  set(place: Place, key: unknown, value: unknown): void {
+    const { kind, target } = place;
+    if (kind === "object") setOwn(target, key as string, value);
+    else if (kind === "array") (target as unknown[])[Number(key) + headOf(target)] = value;
+    else put(target, key, value);
+    if (isObject(value) && this.isReadOnly && !makeReadOnly(value) && place.isInMap) noteMutable(place);
   }
 
   /** Captures the current state, in constant time. Call `release` when the capture is no longer needed. */
@@ -129,24 +156,26 @@ export class StateTree {
     return capture;
   }
 
-  /** Replaces a frozen member of a writable container with a copy. */
-  #thaw(parent: object, key: unknown, container: object, newKeys: number): object {
-    let copy: object = Array.isArray(container) ? Array.from(container) : shallowCopy(container);
-    if (!Array.isArray(copy) && Object.keys(copy).length + newKeys > MAX_FROZEN_KEYS) copy = guarded(copy);
-    else this.#thawed.add(copy);
-    if (parent !== this.#top) this.#preserve(parent);
-    put(unguarded(parent), key, copy);
-    return copy;
-  }
-
-  /** Prepares a container for a change in place. */
-  #preserve(container: object): void {
-    if (this.#captures.size > 0 && !this.#thawed.has(container) && !this.#longArrays.has(container))
-      for (const reference of this.#captures) {
-        const capture = reference.deref();
-        if (capture === undefined) this.#captures.delete(reference);
-        else capture.preserve(container);
+  /** Replaces the container with a copy if it is frozen. */
+  #placeOf(stored: object, parent: Place | null, key: unknown, newKeys: number): Place {
+    let container = stored;
+    let target = unguarded(stored);
+    const kind = kindOfContainer(target);
+    if (kind === "object" && (target instanceof Date || target instanceof Uint8Array)) throw new DecodeError(NO_CONTAINER);
+    if (kind !== "map" && kind !== "set" && !Object.isExtensible(target)) {
+      target = kind === "array" ? Array.from(target as unknown[]) : shallowCopy(target);
+      container = kind === "object" && Object.keys(target).length + newKeys > MAX_FROZEN_KEYS ? guarded(target) : target;
+      if (container === target) this.#thawed.add(target);
+      if (parent === null) this.#root = container;
+      else {
+        this.preserve(parent);
+        put(parent.target, key, container);
       }
+    }
+    const isInMap = kind === "map" || parent?.isInMap === true;
+    const place = { parent, depth: parent === null ? 0 : parent.depth + 1, kind, container, target, isInMap };
+    if (isInMap && (target !== container || (kind === "array" && isLongArray(target)))) noteMutable(place);
+    return place;
   }
 }
 
@@ -154,9 +183,10 @@ function isLongArray(container: object): boolean {
   return Array.isArray(container) && (container.length >= LONG_ARRAY || headOf(container) > 0);
 }
 
-function noteMutable(maps: readonly object[]): null {
-  for (const map of maps) mapsOfImmutables.delete(map);
-  return null;
+/** Notes that the maps which lead to a place hold something that is not going to be frozen. */
+function noteMutable(place: Place): void {
+  for (let each: Place | null = place; each !== null; each = each.parent)
+    if (each.kind === "map") mapsOfImmutables.delete(each.target);
 }
 
 /** A key that is not an index finds nothing, not even a slot of the head. */
@@ -165,17 +195,10 @@ function storedIndex(array: object, key: unknown): number {
   return index >= 0 ? index + headOf(array) : -1;
 }
 
-// A read-only map or set hides the methods of its prototype, so these functions call them directly.
-
+/** A read-only map or set hides the methods of its prototype, so they are called directly. */
 export function put(container: object, key: unknown, value: unknown): void {
   if (Array.isArray(container)) container[Number(key)] = value;
   else if (container instanceof Map) Map.prototype.set.call(container, key, value);
   else if (container instanceof Set) Set.prototype.add.call(container, key);
   else setOwn(container, key as string, value);
-}
-
-function remove(container: object, key: unknown): void {
-  if (container instanceof Map) Map.prototype.delete.call(container, key);
-  else if (container instanceof Set) Set.prototype.delete.call(container, key);
-  else Reflect.deleteProperty(container, key as string);
 }

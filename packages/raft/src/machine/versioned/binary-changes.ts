@@ -3,12 +3,13 @@
  * (docs/internals/versioned-machines.md).
  */
 import { DecodeError } from "../../core/bytes.js";
+import { headOf } from "../values/arrays.js";
 import type { BinaryReader, BinaryWriter } from "../values/binary.js";
 import { type Change, type Move, NONE } from "../values/change.js";
-import { checkFit } from "../values/fit.js";
+import { movesFit } from "../values/fit.js";
 import type { Member } from "../values/round-trip.js";
-import type { StateTree } from "../values/state-tree.js";
-import { MAX_DEPTH, withLength } from "../values/values.js";
+import type { Place, StateTree } from "../values/state-tree.js";
+import { MAX_DEPTH } from "../values/values.js";
 
 /** The parts that a change has, in the low bits of its header. The other bits count the keys that it shares with the previous path. */
 const DELETES = 1;
@@ -47,46 +48,127 @@ function writeKeys(writer: BinaryWriter, keys: readonly unknown[], start: number
   for (let index = start; index < keys.length; index += 1) writer.value(keys[index]);
 }
 
-/** Throws a DecodeError for a change that is malformed or does not fit the state, before that change has any effect. */
+/** Receives the operations of one command, so that applying them needs no list of changes. */
+interface Operations {
+  /** Leaves containers until this many keys of the path remain. */
+  leave(depth: number): void;
+  enter(key: unknown): void;
+  /** Starts the change to the container that was entered last. `length` is 0 unless it is an array. */
+  begin(length: number, deleted: readonly unknown[], moves: readonly Move[]): void;
+  /** The key of an element is a number, above the previous one and below the length. */
+  set(key: unknown, value: unknown): void;
+  end(): void;
+}
+
+function readOperations(reader: BinaryReader, operations: Operations): void {
+  for (let left = reader.count(), depth = 0; left > 0; left -= 1) {
+    const header = reader.uint();
+    const shared = header >>> PART_BITS;
+    if (shared > depth) throw new DecodeError(`shares ${shared} keys with a path of ${depth}`);
+    depth = shared + reader.count();
+    if (depth >= MAX_DEPTH) throw new DecodeError(`has a path of ${depth} keys`);
+    operations.leave(shared);
+    for (let level = shared; level < depth; level += 1) operations.enter(reader.key());
+    const deleted = header & DELETES ? readKeys(reader) : NONE;
+    const length = header & LENGTH ? reader.uint() : 0;
+    operations.begin(length, deleted, header & MOVES ? readMoves(reader) : NONE);
+    for (let members = reader.count(), previous = -1; members > 0; members -= 1) {
+      if (length === 0) {
+        operations.set(reader.key(), reader.value(depth + 1));
+        continue;
+      }
+      const index = reader.uint();
+      if (index <= previous || index >= length) throw new DecodeError(`sets the index ${index} of ${length} after ${previous}`);
+      previous = index;
+      operations.set(index, reader.value(depth + 1));
+    }
+    operations.end();
+  }
+}
+
+/** Throws a DecodeError for an operation that is malformed or does not fit the state. The earlier ones have been applied by then. */
 export function applyBinaryChanges(reader: BinaryReader, tree: StateTree): void {
-  let path: readonly unknown[] = NONE;
-  for (let left = reader.count(); left > 0; left -= 1) {
-    const change = readChange(reader, path);
-    tree.apply(change, false, checkFit);
-    path = change.path;
+  readOperations(reader, new Applier(tree));
+}
+
+class Applier implements Operations {
+  readonly #tree: StateTree;
+  #place: Place;
+  #length = 0;
+  /** A change with moves is applied as a whole, because only its members show whether the moves fit. */
+  #moving: (Change & { readonly members: Member[] }) | null = null;
+
+  constructor(tree: StateTree) {
+    this.#tree = tree;
+    this.#place = tree.begin();
+  }
+
+  leave(depth: number): void {
+    while (this.#place.depth > depth) this.#place = this.#place.parent as Place;
+  }
+
+  enter(key: unknown): void {
+    this.#place = this.#tree.enter(this.#place, key);
+  }
+
+  begin(length: number, deleted: readonly unknown[], moves: readonly Move[]): void {
+    const place = this.#place;
+    this.#length = length;
+    this.#check(place.kind === "array" ? deleted.length === 0 : length + moves.length === 0);
+    this.#tree.preserve(place);
+    if (moves.length > 0) this.#moving = { path: NONE, deleted, members: [], length, moves };
+    else if (place.kind === "array") this.#tree.rearrange(place, { path: NONE, deleted, members: NONE, length, moves });
+    for (let index = 0; index < deleted.length; index += 1) {
+      this.#check(place.kind !== "object" || typeof deleted[index] === "string");
+      this.#tree.delete(place, deleted[index]);
+    }
+  }
+
+  set(key: unknown, value: unknown): void {
+    const { kind } = this.#place;
+    if (kind === "object") this.#check(typeof key === "string");
+    else if (kind === "array") this.#check(this.#length > 0 && (this.#moving !== null || (key as number) <= this.#elements()));
+    if (this.#moving === null) this.#tree.set(this.#place, key, value);
+    else this.#moving.members.push([key, value]);
+  }
+
+  end(): void {
+    const change = this.#moving;
+    if (change !== null) {
+      this.#moving = null;
+      this.#check(movesFit(this.#place.target as unknown[], change));
+      this.#tree.rearrange(this.#place, change);
+      for (const member of change.members) this.#tree.set(this.#place, member[0], member[1]);
+    } else if (this.#length > 0) this.#check(this.#elements() === this.#length);
+  }
+
+  #elements(): number {
+    const { target } = this.#place;
+    return (target as unknown[]).length - headOf(target);
+  }
+
+  #check(fits: boolean): void {
+    if (!fits) throw new DecodeError(`has a change that does not fit the ${this.#place.kind} at its path`);
   }
 }
 
 /** For tools. As in format 2, the indexes of arrays are strings. */
 export function readBinaryChanges(reader: BinaryReader): Change[] {
-  const changes: Change[] = [];
-  for (let left = reader.count(); left > 0; left -= 1) {
-    const change = readChange(reader, changes.at(-1)?.path ?? NONE);
-    changes.push(
-      change.length === 0 ? change : { ...change, members: change.members.map(([key, value]) => [String(key), value]) },
-    );
-  }
+  const changes: (Change & { readonly members: Member[] })[] = [];
+  const path: unknown[] = [];
+  readOperations(reader, {
+    leave: (depth) => void path.splice(depth),
+    enter: (key) => void path.push(key),
+    begin: (length, deleted, moves) => void changes.push({ path: [...path], deleted, members: [], length, moves }),
+    set: (key, value) => void changes.at(-1)?.members.push([changes.at(-1)?.length === 0 ? key : String(key), value]),
+    end: () => undefined,
+  });
   return changes;
 }
 
-/** The members of an array have numbers as keys. */
-function readChange(reader: BinaryReader, previous: readonly unknown[]): Change {
-  const header = reader.uint();
-  const path = readKeys(reader, previous, header >>> PART_BITS);
-  if (path.length >= MAX_DEPTH) throw new DecodeError(`has a path of ${path.length} keys`);
-  const deleted = header & DELETES ? readKeys(reader, NONE, 0) : NONE;
-  const length = header & LENGTH ? reader.uint() : 0;
-  const moves = header & MOVES ? readMoves(reader) : NONE;
-  const members = withLength<Member>(reader.count());
-  for (let index = 0; index < members.length; index += 1)
-    members[index] = [length > 0 ? reader.uint() : reader.key(), reader.value(path.length + 1)];
-  return { path, deleted, members, length, moves };
-}
-
-function readKeys(reader: BinaryReader, previous: readonly unknown[], shared: number): readonly unknown[] {
-  if (shared > previous.length) throw new DecodeError(`shares ${shared} keys with a path of ${previous.length}`);
-  const keys = withLength(shared + reader.count());
-  for (let index = 0; index < keys.length; index += 1) keys[index] = index < shared ? previous[index] : reader.key();
+function readKeys(reader: BinaryReader): unknown[] {
+  const keys: unknown[] = [];
+  for (let left = reader.count(); left > 0; left -= 1) keys.push(reader.key());
   return keys;
 }
 

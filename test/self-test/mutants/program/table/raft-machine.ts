@@ -142,8 +142,8 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD11",
       title: "a long query gets a mutable value that was stored in a map of frozen records",
-      find: "if (holdsMutable && maps !== null) noteMutable(maps);",
-      replace: "void holdsMutable;",
+      find: "!makeReadOnly(value) && place.isInMap) noteMutable(place);",
+      replace: "!makeReadOnly(value) && place.isInMap) void place;",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/differential", [

@@ -314,8 +314,8 @@ export const OUTCOMES: readonly Mutant[] = [
     {
       id: "OU50",
       title: "a long array's containers pass for immutable",
-      find: 'let holdsMutable = maps !== null && kind === "array" && isLongArray(target);',
-      replace: "let holdsMutable = false;",
+      find: "if (place.isInMap && change.length >= LONG_ARRAY) noteMutable(place);",
+      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/classic/snapshot.ts", "machine/define-machine", [

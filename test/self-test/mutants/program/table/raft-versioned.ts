@@ -374,13 +374,15 @@ export const VERSIONED: readonly Mutant[] = [
       replace: "void hasOnlyFields;",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/values/fit.ts", "machine/binary-changes", [
+  ...bugsIn("packages/raft/src/machine/versioned/binary-changes.ts", "machine/binary-changes", [
     {
       id: "PT18",
       title: "a malformed change leaves a hole in an array",
-      find: "return before + appended >= length;",
-      replace: "return appended >= 0;",
+      find: "(key as number) <= this.#elements()",
+      replace: "(key as number) >= 0",
     },
+  ]),
+  ...bugsIn("packages/raft/src/machine/values/fit.ts", "machine/binary-changes", [
     {
       id: "PT19",
       title: "a malformed move puts an element in two places",
