@@ -42,6 +42,7 @@ test.each<[string, Partial<Change>]>([
   ["a property of an array", { path: ["list"], members: [["length", 1]] }],
   ["a deletion from an array", { path: ["list"], deleted: ["0"], length: 2 }],
   ["a length without elements", { path: ["list"], length: 3 }],
+  ["an element after a gap", { path: ["list"], members: [["3", 1]], length: 4 }],
   ["a huge length", { path: ["list"], length: 2 ** 32 - 1, moves: [[1, 0, 1]] }],
   ["a value that is too deep at its path", { members: [["a", nested(100)]] }],
 ])("%s is refused", (_, change) => {

@@ -136,6 +136,7 @@ export const VERSIONED: readonly Mutant[] = [
       title: "timers and events stay staged after they are applied",
       find: "this.staged.expire();",
       replace: "",
+      caughtBy: { file: "machine/pipeline" },
     },
     {
       id: "VP09",
