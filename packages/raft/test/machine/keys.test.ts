@@ -113,6 +113,20 @@ describe("the limits", () => {
     expect(await next.at(first.deploy(next), { key: "a" }).add(1)).toBe(2);
   });
 
+  test("a key that is used again before its sweep outlasts that sweep", async () => {
+    const machine = createTestMachine(till);
+    const add = (key: string) => till.at(machine, { key }).add(1);
+    await add("first");
+    machine.advance(500);
+    await add("a");
+    machine.advance(HOUR - 400);
+    await add("sweeps the first");
+    machine.advance(500);
+    expect(await add("a")).toBe(4);
+    machine.advance(1000);
+    expect([await add("sweeps the old one"), await add("a")]).toEqual([5, 4]);
+  });
+
   test("a full table refuses new keys until old ones expire, and evicts none", async () => {
     const small = tillOf({ keyBytes: 1024, keyMs: 60_000 });
     const machine = createTestMachine(small);

@@ -2,9 +2,23 @@
 import { describe, expect, test } from "vitest";
 import { CommandError, defineMachine, Rejection, type Session } from "../../src/index.js";
 import { backgroundOf } from "../../src/machine/api/timing.js";
+import { defaultCodec } from "../../src/machine/values/codec.js";
+import { encodeRefusal } from "../../src/machine/values/messages.js";
+import { SizeMeter } from "../../src/machine/values/size-meter.js";
+import { prepareCall } from "../../src/machine/values/typed-call.js";
 import { slotsIn } from "../../src/machine/versioned/batch-entry.js";
 import { decodeEffects } from "../../src/machine/versioned/entries.js";
+import { PLAIN_SLOT } from "../../src/runtime/api/executor.js";
+import type { TypedCall } from "../../src/runtime/api/typed-call.js";
+import { MachineRunner } from "../../src/runtime/group/machine/machine-runner.js";
+import { createProposal } from "../../src/runtime/group/proposals/proposal.js";
+import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
+import { refuseProposal, submitProposal, submitSessionRequest } from "../../src/runtime/group/requests.js";
+import { encodeSessionRequest } from "../../src/runtime/group/session-table/request.js";
 import { createTestCluster, type TestClusterOptions } from "../../src/testing.js";
+import { sessionEntry } from "../runtime/group/sessions/table-script.js";
+import { type VirtualNode, VirtualNodes } from "../runtime/virtual-nodes.js";
+import { LocalLeader, restored } from "./local.js";
 
 const shop = defineMachine({
   version: 1,
@@ -124,6 +138,13 @@ describe("a typed call on the leader", () => {
     expect(error).toMatchObject({ code: "tooLarge", outcome: "not-executed" });
   });
 
+  test("forgets the result of a run here once it is forwarded", () => {
+    const call = prepareCall(defaultCodec, "soldOnlyOnce", [], new SizeMeter(defaultCodec, 100)) as TypedCall;
+    new LocalLeader(shop).settle().leader.begin().add(call, PLAIN_SLOT);
+    expect(call.result).toBe("first");
+    expect([call.encode(), call.result]).toEqual([shop.prepare("soldOnlyOnce").command, undefined]);
+  });
+
   test("is encoded if leadership moves before it runs", async () => {
     const { cluster, leader, all } = await open();
     await using _ = cluster;
@@ -142,5 +163,126 @@ describe("limits count commands", () => {
     await cluster.settle();
     expect(wrapper.status().snapshotIndex).toBeGreaterThan(0);
     expect(commandsByEntry(0)).toEqual([50, 50, 50, 50]);
+  });
+});
+
+describe("batches begin", () => {
+  const member = (entryFormat: number, allowed = 1) => ({ name: "b", code: { version: 1, allowed, entryFormat } });
+
+  test.each([
+    ["once every member supports them", { members: () => [member(3), member(3)] }, true],
+    ["not with a member of the previous release", { members: () => [member(3), member(2)] }, false],
+    ["not with a member that is down", { members: () => [member(3), { name: "c", code: null }] }, false],
+    ["not during a hold", { members: () => [member(3), member(3, 0)] }, false],
+    ["not before all hosts are upgraded", { members: () => [member(3)], mayUseBatches: (): boolean => false }, false],
+    ["at once on upgraded hosts", { members: () => [{ name: "c", code: null }], mayUseBatches: (): boolean => true }, true],
+  ])("%s", (_, context, hasSlots) => {
+    expect(new LocalLeader(shop, shop(), context).settle().leader.begin().hasSlots).toBe(hasSlots);
+  });
+
+  test("for good, which a snapshot remembers", () => {
+    const machine = restored(shop, new LocalLeader(shop).settle().machine);
+    expect(new LocalLeader(shop, machine, { members: () => [member(2)] }).leader.begin().hasSlots).toBe(true);
+  });
+});
+
+describe("on a node", () => {
+  const OPEN = { kind: "open", expireAfter: 1e9, maxSessions: 9, maxRequests: 9, maxResultBytes: 99 } as const;
+  const sell = shop.prepare("sell", 1).command;
+  const sellIn = (session: number) =>
+    encodeSessionRequest({ kind: "command", session, sequence: 1, lowestWaiting: 1, command: sell });
+
+  function started(options = {}) {
+    const cluster = new VirtualNodes(["a", "b", "c"], { stateMachine: shop as never, ...options });
+    const leader = cluster.lead();
+    const running = (name = leader) => cluster.node(name).host.running as NonNullable<VirtualNode["host"]["running"]>;
+    cluster.until("batches have begun", () => running().raft.lastApplied === 3);
+    return { cluster, leader, follower: leader === "a" ? "b" : "a", running };
+  }
+
+  test("the commands of a member that expects an entry for each are refused", () => {
+    const { cluster, follower, running } = started();
+    const outcomes: unknown[] = [];
+    const from = running(follower).raft.id;
+    running().execution?.add({
+      from,
+      entryType: "command",
+      commands: [sell],
+      apart: undefined,
+      respond: (each) => outcomes.push(each),
+    });
+    cluster.until("it has a response", () => outcomes.length > 0);
+    expect(outcomes).toEqual([{ refusal: "notLeader" }]);
+  });
+
+  test("a command waits for the entry that opens its session", () => {
+    const { cluster, leader, running } = started();
+    const replies: unknown[] = [];
+    const submit = (request: Uint8Array) =>
+      submitSessionRequest(
+        cluster.node(leader).host,
+        request,
+        { time: 1e12 },
+        (_error, _at, reply) => replies.push(reply?.type),
+        "",
+      );
+    submit(encodeSessionRequest(OPEN));
+    cluster.until("the entry is appended", () => running().raft.lastLogIndex === 4);
+    submit(sellIn(4));
+    cluster.until("both have replies", () => replies.length === 2);
+    expect(replies).toEqual(["opened", "result"]);
+  });
+
+  test("a follower's window is free once the shared entry is applied", () => {
+    const { cluster, follower, running } = started();
+    let done = 0;
+    for (const _ of range(10)) submitProposal(cluster.node(follower).host, sell, 5000, () => done++, "", 0, false);
+    cluster.until("they are done", () => done === 10);
+    expect([running(follower).raft.lastApplied, running(follower).driver.admission.flights.commands]).toEqual([4, 0]);
+  });
+
+  test("maxApplyLag counts commands", () => {
+    const { cluster, leader, follower, running } = started({ maxApplyLag: 100 });
+    running(follower).runner.drop(3);
+    for (const _ of range(200)) submitProposal(cluster.node(leader).host, sell, 5000, () => undefined, "", 0, false);
+    cluster.until("they are committed", () => running(follower).driver.applyLag > 100);
+    expect(running(follower).raft.commitIndex).toBeLessThan(10);
+    expect(refuseProposal(cluster.node(follower).host, sell, 5000, "")).toMatchObject({ reason: "applyLag" });
+  });
+
+  test("a session's request in an entry that fails the base check is not executed, so that it is retried", () => {
+    const proposals = new Proposals();
+    const errors: unknown[] = [];
+    const proposal = createProposal({
+      entryType: "session",
+      caller: "",
+      command: sellIn(1),
+      since: { time: 0 },
+      timeout: 1,
+      settle: (error) => errors.push(error),
+    });
+    proposals.add(proposal);
+    proposals.placed(proposals.takeWaiting(1, 1), 5, 1, [1]);
+    proposals.applied(5, 1, encodeRefusal("notLeader", "discarded"));
+    expect(errors).toMatchObject([{ code: "notLeader", outcome: "not-executed" }]);
+  });
+
+  test("a session entry sees the slots before it, however the entries are grouped", () => {
+    const leader = new LocalLeader(shop).settle();
+    const runner = new MachineRunner(restored(shop, leader.machine));
+    const batch = leader.leader.begin();
+    batch.add(null, { ...PLAIN_SLOT, session: { ledFor: 0, request: encodeSessionRequest(OPEN), decision: "respond" } });
+    const opening = {
+      index: 1,
+      term: 1,
+      type: "command",
+      data: batch.take().entries[0] as Uint8Array,
+      checksum: undefined,
+    } as const;
+    const replies: unknown[] = [];
+    runner.apply([opening, sessionEntry(2, 1, 5, { kind: "keepAlive", session: 1 })], (...outcome) =>
+      replies.push(outcome[3]?.type),
+    );
+    expect(replies).toEqual([undefined, "opened"]);
   });
 });

@@ -135,7 +135,7 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    */
   readonly maxPendingReads?: number;
   /**
-   * The maximum number of committed but unapplied entries, on this node or on the leader. Beyond it, `propose` fails with
+   * The maximum number of committed but unapplied commands, on this node or on the leader. Beyond it, `propose` fails with
    * `overloaded`. 1 to 1,000,000,000, default 100,000.
    */
   readonly maxApplyLag?: number;
@@ -165,12 +165,12 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    */
   readonly maxSnapshotLogBytes?: number;
   /**
-   * The node takes a snapshot after applying this many entries. If the state is large, it waits for up to ten times as many
-   * entries, as long as they are smaller in total than the previous snapshot. 1 to 1,000,000,000, default 100,000.
+   * The node takes a snapshot after applying this many commands. If the state is large, it waits for up to ten times as many
+   * commands, as long as they are smaller in total than the previous snapshot. 1 to 1,000,000,000, default 100,000.
    */
   readonly snapshotLogEntries?: number;
   /**
-   * The number of entries to keep after a snapshot has covered them, so that a slightly lagging follower can catch up from the
+   * The number of commands to keep after a snapshot has covered them, so that a slightly lagging follower can catch up from the
    * log. A node that takes an early snapshot to save disk space keeps them only in memory, unless this is above its
    * default. 0 to 1,000,000,000, default 10,000.
    */

@@ -19,6 +19,7 @@ import { LEASE_SIMULATION } from "./lease-simulation.js";
 import { MIGRATION } from "./migration.js";
 import { ON_CALL } from "./on-call.js";
 import { HOST_BACKUPS } from "./raft-backups.js";
+import { BATCHES } from "./raft-batches.js";
 import { CLOSED_GROUPS } from "./raft-closed-groups.js";
 import { DEPLOYS } from "./raft-deploys.js";
 import { DISCOVERY } from "./raft-discovery.js";
@@ -110,6 +111,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SNAPSHOT,
   ...TLS,
   ...VERSIONED,
+  ...BATCHES,
   ...DEPLOYS,
   ...SERVER_AUTH,
   ...SERVER_LEASES,

@@ -102,8 +102,8 @@ export const DEPLOYS: readonly Mutant[] = [
     {
       id: "VD14",
       title: "commands run on the old state after the migration has failed",
-      find: 'batch.refuse(command, "migrationFailed", failure)',
-      replace: "batch.execute(command)",
+      find: 'return responding(own, encodeRefusal("migrationFailed", failure));',
+      replace: "return running(own);",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/added-keys.ts", "machine/deploys", [

@@ -94,8 +94,8 @@ export const HEAP: readonly Mutant[] = [
     {
       id: "HP22",
       title: "a command runs although the initial state is not stored",
-      find: "    if (header.version === 0) {",
-      replace: "    if (header.version < 0) {",
+      find: "if (header.version === 0) return responding",
+      replace: "if (header.version < 0) return responding",
     },
     {
       id: "HP23",

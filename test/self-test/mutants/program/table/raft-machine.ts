@@ -126,12 +126,6 @@ export const MACHINE: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/command-run.ts", "machine/plain-data", [
     {
-      id: "PD06",
-      title: "array moves are written to the log while a member runs an earlier release that cannot read them",
-      find: "(code.entryFormat ?? 1) >= 2 && code.allowed",
-      replace: "code.allowed",
-    },
-    {
       id: "PD09",
       title: "a draft of the state still accepts writes after its command has returned",
       find: "outcome.drafts.close(AFTER_ITS_CALL);",

@@ -12,8 +12,8 @@ export const NODE: readonly Mutant[] = [
     {
       id: "ND02",
       title: "a proposal gets the result of whichever entry is applied at its index, regardless of the term",
-      find: "if (proposal.term === term) this.#settle",
-      replace: "if (proposal.term >= 0) this.#settle",
+      find: "const isLost = proposal.term !== term ||",
+      replace: "const isLost = proposal.term < 0 ||",
     },
     {
       id: "ND03",
@@ -39,11 +39,9 @@ export const NODE: readonly Mutant[] = [
     {
       id: "ND06",
       title: "a command is reported as successful as soon as the leader has appended it",
-      find: "      this.#parts.proposals.placed(batch, outcome.firstIndex, outcome.term);\n",
-      replace: `      this.#parts.proposals.placed(batch, outcome.firstIndex, outcome.term);
-      for (let offset = 0; offset < batch.length; offset += 1)
-        this.#parts.proposals.applied(outcome.firstIndex + offset, outcome.term, undefined);
-`,
+      find: "this.#parts.proposals.placed(batch, outcome.firstIndex, outcome.term, outcome.counts);",
+      replace:
+        "this.#parts.proposals.placed(batch, outcome.firstIndex, outcome.term, outcome.counts);\nfor (let offset = 0; offset < batch.length; offset += 1)\nthis.#parts.proposals.applied(outcome.firstIndex + offset, outcome.term, undefined);",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/member-id.ts", "runtime/members", [

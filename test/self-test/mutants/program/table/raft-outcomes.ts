@@ -43,35 +43,6 @@ export const OUTCOMES: readonly Mutant[] = [
       replace: "BATCH_BYTES, undefined, this.#limit,",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/session-table/table.ts", "machine/pipeline", [
-    {
-      id: "OU06",
-      title: "the session forecast replays unapplied requests at the current time",
-      find: "logged.index, logged.ledFor)",
-      replace: "logged.index, ledFor)",
-    },
-    {
-      id: "OU07",
-      title: "the session forecast does not know a session that an unapplied entry opens",
-      find: "decide(logged.request, logged.index,",
-      replace: "decide(logged.request, 0,",
-    },
-  ]),
-  ...bugsIn("packages/raft/src/runtime/group/machine/execution.ts", "machine/pipeline", [
-    {
-      id: "OU08",
-      title: "the session forecast keeps the requests of an earlier term",
-      find: "this.#unappliedRequests = [];\nthis.#steps = null;",
-      replace: "this.#steps = null;",
-    },
-    {
-      id: "OU09",
-      title: "the session forecast learns of no appended request",
-      find: 'if (request.entryType === "session") this.#noteRequests(outcome.firstIndex);',
-      replace: 'if (request.entryType === "session") this.#noteRequests(outcome.firstIndex + 1);',
-      caughtBy: { file: "sim/versioned/seeds" },
-    },
-  ]),
   ...bugsIn("packages/raft/src/machine/drafts/array-draft.ts", "machine/plain-data", [
     {
       id: "OU17",
@@ -196,15 +167,8 @@ export const OUTCOMES: readonly Mutant[] = [
       {
         id: "OU34",
         title: "a timer fires although the previous command of its batch has canceled it",
-        find: "this.#pipeline.catchUp();\nreturn this.#pipeline.staged",
-        replace: "return this.#pipeline.staged",
-      },
-      {
-        id: "OU35",
-        title: "a rejected command's entry is missing from the pipeline",
-        find: "this.#pipeline.seal(encodeEffects(link, { ...effects, result: result.subarray(0, space) }))",
-        replace: "encodeEffects(link, { ...effects, result: result.subarray(0, space) })",
-        caughtBy: { file: "machine/versioned", test: "a command sees the earlier successful commands of its batch" },
+        find: 'if (this.#pipeline.staged.get("timers", id) === undefined) return "cancelled";',
+        replace: 'if (this.#applied.timers.items.get(id) === undefined) return "cancelled";',
       },
     ],
   ),

@@ -10,29 +10,11 @@ export const VERSIONED: readonly Mutant[] = [
       replace: "begin(false)",
     },
     {
-      id: "VP03",
-      title: "the session forecast ignores unapplied requests",
-      find: "this.#since, this.#unappliedRequests)",
-      replace: "this.#since, [])",
-    },
-    {
-      id: "VP04",
-      title: "the session forecast forgets all unapplied requests when the first is applied",
-      find: "index > raft.lastApplied)",
-      replace: "index > raft.lastLogIndex)",
-    },
-    {
       id: "VP05",
       title: "a batch is refused because it ran ahead",
       find: "raft.lastApplied >= previousEnd",
       replace: "previousEnd >= 0",
       caughtBy: { file: "machine/pipeline" },
-    },
-    {
-      id: "VM05",
-      title: "a leader runs a session's retried command again",
-      find: "const isNew = decoded !== null && willExecute(decoded);",
-      replace: "const isNew = decoded !== null && (willExecute(decoded) || true);",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/machine.ts", "sim/versioned/seeds", [
@@ -99,16 +81,10 @@ export const VERSIONED: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "sim/versioned/seeds", [
     {
-      id: "VM03",
-      title: "a command's changes reach the leader's state before they are committed",
-      find: "this.#pipeline.stage(changes, steps);",
-      replace: "for (const change of changes) this.#applied.tree.apply(change);\nthis.#pipeline.stage([], steps);",
-    },
-    {
       id: "VM11",
       title: "a timer stays pending after it has fired",
-      find: 'this.#run(message, [{ kind: "remove", backlog: "timers", id }])',
-      replace: "this.#run(message, [])",
+      find: '[{ kind: "remove", backlog: "timers", id }], PLAIN_SLOT)',
+      replace: "[], PLAIN_SLOT)",
     },
     {
       id: "VL01",
@@ -150,8 +126,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VP11",
       title: "a version changes while commands are unapplied",
-      find: " && !this.#mayChangeVersion();",
-      replace: ";",
+      find: "!== true || this.#mayChangeVersion()) return false;",
+      replace: "!== true) return false;",
       caughtBy: { file: "machine/pipeline" },
     },
     {
