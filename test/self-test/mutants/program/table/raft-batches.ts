@@ -4,25 +4,25 @@ import { bugsIn, type Mutant } from "../mutant.js";
 export const BATCHES: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/proposals/proposals.ts", "sim/versioned/seeds", [
     {
-      id: "SL01",
+      id: "BT01",
       title: "a caller gets the result of the first slot",
       find: "batch?.slots.resultAt(slot)",
       replace: "batch?.slots.resultAt(0)",
     },
     {
-      id: "SL02",
+      id: "BT02",
       title: "a session's caller gets the reply of the first slot",
       find: "batch.replies?.[slot]",
       replace: "batch.replies?.[0]",
     },
     {
-      id: "SL03",
+      id: "BT03",
       title: "commands that share an entry are placed at consecutive indexes",
       find: "if (slot < (counts?.[index - firstIndex] ?? 1)) continue;",
       replace: "if (slot < Math.min(1, counts?.[0] ?? 1)) continue;",
     },
     {
-      id: "SL04",
+      id: "BT04",
       title: "a session's request in a discarded entry is not retried",
       find: ' || (proposal.entryType === "session" && own === undefined)',
       replace: "",
@@ -31,13 +31,13 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/runtime/group/loop/proposal-dispatcher.ts", "machine/slots", [
     {
-      id: "SL05",
+      id: "BT05",
       title: "two callers see the same index",
       find: "if (revealsIndex) positions.push(position);",
       replace: "if (revealsIndex && position < 0) positions.push(position);",
     },
     {
-      id: "SL06",
+      id: "BT06",
       title: "a follower's window waits for indexes that its commands do not fill",
       find: "outcome.firstIndex, outcome.counts?.length);",
       replace: "outcome.firstIndex);",
@@ -45,13 +45,13 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/runtime/group/machine/job-list.ts", "sim/versioned/seeds", [
     {
-      id: "SL07",
+      id: "BT07",
       title: "a leader runs a session's retried command again",
       find: '&& decision === "run" ? request.command',
       replace: '&& decision !== "expired" ? request.command',
     },
     {
-      id: "SL08",
+      id: "BT08",
       title: "two sessions get the same ID",
       find: 'revealsIndex || request?.kind === "open"',
       replace: "revealsIndex",
@@ -60,20 +60,20 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/runtime/group/machine/execution.ts", "sim/versioned/seeds", [
     {
-      id: "SL09",
+      id: "BT09",
       title: "the session forecast forgets the unapplied requests",
       find: "this.#forecast ??= runner",
       replace: "this.#forecast = runner",
     },
     {
-      id: "SL10",
+      id: "BT10",
       title: "a leader takes a session for expired that it has not opened yet",
       find: "list.hasSessionIn(raft.lastApplied + 1, raft.lastLogIndex)",
       replace: "list.hasSessionIn(1, 0)",
       caughtBy: { file: "machine/slots" },
     },
     {
-      id: "SL11",
+      id: "BT11",
       title: "a leader runs the commands of a member that cannot apply batches",
       find: "if (hasSlots && request.apart === undefined)",
       replace: "if (hasSlots && request.apart === null)",
@@ -82,13 +82,13 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/runtime/group/session-table/table.ts", "runtime/group/sessions/table", [
     {
-      id: "SL12",
+      id: "BT12",
       title: "the session forecast forgets that a session is closed",
       find: "closed.add(id);",
       replace: "closed.delete(id);",
     },
     {
-      id: "SL13",
+      id: "BT13",
       title: "a slot that has expired does not advance the time",
       find: 'this.#advanceTime(entry.term, ledFor);\n// A session can have been opened since, under an ID that no client could know.\nif (decision === "expired") return { type: "expired" };',
       replace: 'if (decision === "expired") return { type: "expired" };\nthis.#advanceTime(entry.term, ledFor);',
@@ -96,13 +96,13 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/runtime/group/machine/machine-runner.ts", "machine/slots", [
     {
-      id: "SL14",
+      id: "BT14",
       title: "a session entry overtakes the slots before it",
       find: "if (split > 0) {",
       replace: "if (split > entries.length) {",
     },
     {
-      id: "SL15",
+      id: "BT15",
       title: "snapshotLogEntries counts entries instead of commands",
       find: "this.entriesSinceSnapshot += this.commandsIn(entry);",
       replace: "this.entriesSinceSnapshot += 1;",
@@ -110,13 +110,13 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/entry-writer.ts", "sim/versioned/seeds", [
     {
-      id: "SL16",
+      id: "BT16",
       title: "a command's changes reach the leader's state before they are committed",
       find: "pipeline.stage(command.changes, command.steps);",
       replace: "for (const change of command.changes) applied.tree.apply(change);\npipeline.stage([], command.steps);",
     },
     {
-      id: "SL17",
+      id: "BT17",
       title: "a batch entry exceeds maxEntryBytes",
       find: "this.#open?.add(command, encoded, slot, maxEntryBytes)",
       replace: "this.#open?.add(command, encoded, slot, 9 * maxEntryBytes)",
@@ -125,7 +125,7 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/batch-entry.ts", "machine/slots", [
     {
-      id: "SL18",
+      id: "BT18",
       title: "a command that starts the next entry also stays in the previous one",
       find: "writer.rewind();\n",
       replace: "",
@@ -133,19 +133,19 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/leader.ts", "machine/slots", [
     {
-      id: "SL19",
+      id: "BT19",
       title: "a format is used while a member runs a release that cannot read it",
       find: "Math.min(...formats,",
       replace: "Math.min(Math.max(...formats),",
     },
     {
-      id: "SL20",
+      id: "BT20",
       title: "a format is used while a member holds back a migration",
       find: "code !== null && code.allowed >= code.version",
       replace: "code !== null",
     },
     {
-      id: "SL21",
+      id: "BT21",
       title: "a host logs batches before all hosts are upgraded",
       find: "isHostReady === undefined && version > 0",
       replace: "version > 0",
@@ -153,13 +153,13 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/snapshot.ts", "machine/slots", [
     {
-      id: "SL22",
+      id: "BT22",
       title: "a snapshot forgets that batches are allowed",
       find: "fields.u8(header.entryFormat - 1);",
       replace: "fields.u8(Math.min(1, header.entryFormat - 1));",
     },
     {
-      id: "SL23",
+      id: "BT23",
       title: "a snapshot lacks the keys",
       find: "keys.all(), writeKey",
       replace: "keys.all().slice(1e9), writeKey",
@@ -168,7 +168,7 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/machine/values/typed-call.ts", "machine/slots", [
     {
-      id: "SL24",
+      id: "BT24",
       title: "a forwarded call returns the result of a run that was never appended",
       find: "this.result = undefined;",
       replace: "void this.result;",
@@ -176,31 +176,31 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/leader-keys.ts", "machine/keys", [
     {
-      id: "SL25",
+      id: "BT25",
       title: "a repetition runs while the first call is not applied yet",
       find: "this.#staged.get(id) ?? keys.get(id)",
       replace: "keys.get(id)",
     },
     {
-      id: "SL26",
+      id: "BT26",
       title: "the key of a lost entry counts as stored",
       find: "if (this.#staged.oldest !== undefined) this.#staged = new KeyTable();",
       replace: "void KeyTable;",
     },
     {
-      id: "SL27",
+      id: "BT27",
       title: "a key returns the result of other arguments",
       find: "if (stored.digest === digest) return",
       replace: "if (stored.digest >= 0) return",
     },
     {
-      id: "SL28",
+      id: "BT28",
       title: "a key is shared by all commands",
       find: "const stored = this.#staged.get(id) ?? keys.get(id);",
       replace: "const stored = this.#staged.get(id) ?? keys.all().findLast((each) => each.id.endsWith(key));",
     },
     {
-      id: "SL29",
+      id: "BT29",
       title: "the time without a leader counts for keys",
       find: "this.#offset ??= this.#applied.keys.time - now;",
       replace: "this.#offset ??= 0;",
@@ -208,7 +208,7 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/key-table.ts", "machine/keys", [
     {
-      id: "SL30",
+      id: "BT30",
       title: "sweeping an expired key drops its successor",
       find: "if (this.#byId?.get(key.id) === key) this.#byId.delete(key.id);",
       replace: "this.#byId?.delete(key.id);",
@@ -216,7 +216,7 @@ export const BATCHES: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/machine/api/keyed-call.ts", "machine/keys", [
     {
-      id: "SL31",
+      id: "BT31",
       title: "a call with a key is reported as not executed after an unknown outcome",
       find: 'inDoubt && error.reason !== "keyReused" ? asUnknown(error)',
       replace: 'inDoubt && error.reason === "keyReused" ? asUnknown(error)',
