@@ -4,6 +4,7 @@
  */
 export { matchAcrossCopies } from "./core/error-identity.js";
 export { isRecord, nearestName } from "./core/option-names.js";
+export { defaultCodec } from "./machine/values/codec.js";
 export { describeCommands } from "./machine/versioned/describe-entry.js";
 export { AS_IS_FILE, checkClusterBackup, publishFile, sampleData } from "./offline.js";
 // The main entry point also loads `defineMachine`, which a server does not need.
@@ -17,6 +18,7 @@ export {
   dataOfError,
   type ErrorData,
   type GroupsFailed,
+  type ListedGroup,
   type MembershipMethod,
 } from "./platform/control/protocol.js";
 export { ControlCall, callNode } from "./platform/control/service.js";
@@ -87,6 +89,7 @@ export { hazardsOf, reclaimSpace } from "./runtime/facade/node-api.js";
 export { IF_QUORUM_LOST } from "./runtime/group/outcomes.js";
 export { decodeSessionEntry } from "./runtime/group/session-table/request.js";
 export { type BackupHead, BackupReader } from "./runtime/group/snapshots/backup-file.js";
+export type { Inspection } from "./runtime/host/routing/inspection.js";
 export { worstOf } from "./runtime/log/finding.js";
 export { incarnationText } from "./runtime/member-id.js";
 export type { ServerStatus } from "./runtime/offline/in-place-decisions.js";

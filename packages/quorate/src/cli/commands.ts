@@ -9,6 +9,7 @@ import { type CheckArgs, checkSettings } from "./check/settings.js";
 import { addConsole } from "./console/commands.js";
 import type { DevArgs } from "./dev/plan.js";
 import type { ExitCode } from "./failure.js";
+import { addGroupViews } from "./group/commands.js";
 import { addJobs } from "./jobs/commands.js";
 import { addKv } from "./kv/commands.js";
 import { addLocks } from "./locks/commands.js";
@@ -182,7 +183,8 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
 }
 
 function addGroup(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
-  const group = program.command("group").description("Repair one of the groups of a host.");
+  const group = program.command("group").description("List, show or repair the groups and objects of a cluster of hosts.");
+  addGroupViews(group, async (settings) => ended(await actions.group(settings)));
   addConnection(group.command("rebuild <group> <host>"))
     .description("Delete a group's replica on one host, and copy it again from the other replicas.")
     .option("--timeout-ms <n>", "stop waiting after this time, while the rebuild continues (default: no limit)")

@@ -122,6 +122,10 @@ const actions: Actions = {
     const { purge } = await import("./purge/run.js");
     return await purge(settings, printLine);
   },
+  group: async (settings) => {
+    const { groupCommand } = await import("./group/run.js");
+    return await groupCommand(settings, printLine);
+  },
   member: async (settings) => {
     const { memberCommand } = await import("./member/member.js");
     const done = memberCommand(settings, {

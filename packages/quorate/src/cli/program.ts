@@ -11,6 +11,7 @@ import type { ConsoleSettings } from "./console/commands.js";
 import type { DevPlan } from "./dev/plan.js";
 import type { GivenFlags } from "./etcd/given.js";
 import type { ExitCode } from "./failure.js";
+import type { GroupSettings } from "./group/commands.js";
 import type { JobsSettings } from "./jobs/commands.js";
 import type { KvSettings } from "./kv/settings.js";
 import type { LocksSettings } from "./locks/commands.js";
@@ -33,6 +34,7 @@ export interface Actions {
   readonly etcd: (given: GivenFlags) => Promise<ExitCode>;
   readonly dev: (plan: DevPlan) => Promise<ExitCode>;
   readonly status: (settings: StatusSettings) => Promise<ExitCode>;
+  readonly group: (settings: GroupSettings) => Promise<ExitCode>;
   readonly member: (settings: MemberSettings) => Promise<ExitCode>;
   readonly purge: (settings: PurgeSettings) => Promise<ExitCode>;
   /** Commands for keys and values. */

@@ -9,6 +9,7 @@ export const NO_ACTIONS: Actions = {
   dev: other,
   status: other,
   member: other,
+  group: other,
   purge: other,
   kv: other,
   watch: other,

@@ -1,7 +1,7 @@
 /** Runs a definition's named queries on the member that serves them. Their messages and results have the format of commands. */
 import { createHash } from "node:crypto";
 import { shown } from "../../runtime/api/given-options.js";
-import { MAX_QUERY_BYTES, type NamedCalls } from "../../runtime/api/named-calls.js";
+import { MAX_QUERY_BYTES, type MachineInspection, type NamedCalls } from "../../runtime/api/named-calls.js";
 import type { Stopwatch, TimeLimit } from "../../runtime/api/time-limit.js";
 import { storedBehind } from "../drafts/plain-copy.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
@@ -12,6 +12,7 @@ import { SizeMeter, TooLarge } from "../values/size-meter.js";
 import { type Handler, requireName } from "../versioned/definition.js";
 import type { VersionedMachine } from "../versioned/machine.js";
 import type { Finish } from "../versioned/query.js";
+import { inspectMachine } from "./inspect-machine.js";
 import { barrierOf } from "./watch.js";
 
 export interface Functions {
@@ -88,6 +89,10 @@ export class QueryTable implements NamedCalls {
       stopwatch,
       encode,
     ) as Uint8Array;
+  }
+
+  inspect(machine: object): MachineInspection {
+    return inspectMachine(machine as VersionedMachine<object>, this.#codec);
   }
 
   /** The hash must resist collisions, or somebody who chooses the data could hide a change from a watch. */

@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { clearTimeout, setTimeout } from "node:timers";
 import { invalid, shown } from "../../runtime/api/given-options.js";
+import { optionsOf } from "../../runtime/api/node-call-options.js";
 import type { RaftNodeOptions } from "../../runtime/index.js";
 import type { Disk } from "../../runtime/ports.js";
 import type { WriteLog } from "../log/event-log.js";
@@ -119,6 +120,11 @@ async function execute(
   }
   const backupMethod = BACKUP_METHODS.find((each) => each === method);
   if (backupMethod !== undefined) return callForBackup(target.host, backupMethod, request, call);
+  if (method === "listGroups" || method === "showGroup") {
+    if (target.groups === undefined) throw invalid("this member is not a host, so it has no groups: use quorate status");
+    const options = optionsOf("list", { ...request.options, signal: call.signal });
+    return method === "listGroups" ? target.groups.list(options) : target.groups.show(String(args?.[0]), options);
+  }
   return callNode(target.node, request, call, () =>
     invalid(`the application's version of @quorate/raft does not support ${shown(method)}: upgrade it`),
   );

@@ -32,11 +32,19 @@ export interface GroupsFailed {
 }
 
 export interface ControlRequest<
-  Extra extends string = "describe" | "readiness" | "retire" | "cancelRetirement" | "rebuildReplica" | BackupMethod,
+  Extra extends string =
+    | "describe"
+    | "readiness"
+    | "retire"
+    | "cancelRetirement"
+    | "rebuildReplica"
+    | "listGroups"
+    | "showGroup"
+    | BackupMethod,
 > {
   /**
    * `describe` returns a `Description`. If it gets a timeout, a host also locates the groups of which it is not a member. `readiness`
-   * takes a timeout too. The others call the method of the same name, of the node or the host.
+   * takes a timeout too. `listGroups` returns `ListedGroup`s, and `showGroup` an `Inspection`. The others call the method of the same name, of the node or the host.
    */
   readonly method: "backup" | "purge" | "stepDown" | "transferLeadership" | MembershipMethod | Extra;
   /** The arguments before the options. */
@@ -74,6 +82,15 @@ export interface Description {
   })[];
   /** Only for a host with placement. */
   readonly placement?: PlacementStatus | undefined;
+}
+
+export interface ListedGroup {
+  readonly name: string;
+  /** Null unless the group is an object. */
+  readonly kind: string | null;
+  /** Null if they were not found in time, or the group is being removed. */
+  readonly voters: readonly string[] | null;
+  readonly removing: boolean;
 }
 
 export interface ErrorData extends ErrorSubject {

@@ -1,18 +1,18 @@
 /** Finds the node that a call on the local socket is meant for. */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import type { NodeReadiness } from "../../runtime/api/node.js";
 import type { ReplicaStatus } from "../../runtime/discovery/replica-host.js";
 import { checkReadinessOnce, hostWarningsOf } from "../../runtime/facade/node-api.js";
 import type { RaftHost, RaftHostStatus } from "../../runtime/facade/raft-host.js";
-import { SLICE_MICROS } from "../../runtime/group/shared/time-slices.js";
 import type { GroupHost } from "../../runtime/host/group-host.js";
 import { listOf } from "../../runtime/host/host-view.js";
 import type { GroupRecord } from "../../runtime/host/lifecycle/group-files.js";
 import type { GroupLocation } from "../../runtime/host/locating/location.js";
 import { RaftError, type RaftNode, type StateMachine } from "../../runtime/index.js";
+import { type GroupRequest, listGroups, showGroup } from "./groups.js";
 import type { Description } from "./protocol.js";
 import type { ControlledNode } from "./service.js";
+import { inSlices } from "./slices.js";
 
 type Details = Pick<Description, "alarms" | "groups" | "placement">;
 type GroupDescription = NonNullable<Description["groups"]>[number];
@@ -26,6 +26,11 @@ export interface Target {
   details?(locateMs: number): Details | Promise<Details>;
   /** Only for a whole host. */
   readonly host?: RaftHost;
+  /** Only for a whole host. */
+  readonly groups?: {
+    list(request: GroupRequest): Promise<unknown>;
+    show(name: string, request: GroupRequest): Promise<unknown>;
+  };
 }
 
 export function nodeTarget(node: RaftNode, group?: string): Target {
@@ -47,8 +52,7 @@ export function replicaTarget(node: RaftNode | null, { ready, reason, alarms }: 
 export function hostTarget(host: RaftHost, root: RaftNode, inner: GroupHost<StateMachine>, group?: string): Target {
   if (group !== undefined) {
     const node = host.group(group);
-    if (node === null)
-      throw invalid(`this host has no group ${shown(group)}: run quorate status without --group to list the groups`);
+    if (node === null) throw invalid(`this host has no group ${shown(group)}: run quorate group list`);
     return nodeTarget(node);
   }
   const backup = (): never => {
@@ -62,7 +66,11 @@ export function hostTarget(host: RaftHost, root: RaftNode, inner: GroupHost<Stat
     await new Promise<void>((decided) => inner.readiness.whenDecided(timeoutMs, decided));
     return host.readiness();
   };
-  return { node: { ...root, membership: host.membership, backup }, readiness, details, host };
+  const groups: Target["groups"] = {
+    list: (request) => listGroups(inner, request),
+    show: (name, request) => showGroup(inner, name, request),
+  };
+  return { node: { ...root, membership: host.membership, backup }, readiness, details, host, groups };
 }
 
 async function describeGroups(host: RaftHost, inner: GroupHost<StateMachine>, locateMs: number): Promise<GroupDescription[]> {
@@ -71,23 +79,14 @@ async function describeGroups(host: RaftHost, inner: GroupHost<StateMachine>, lo
   const locationOf = needsSurvey
     ? await new Promise<(record: GroupRecord) => GroupLocation | null>((done) => inner.locator.locateAll(locateMs, done))
     : () => null;
-  const descriptions: GroupDescription[] = [];
-  let sliceEnd = 0;
-  for (const group of groups) {
-    if (inner.root.clock.now() >= sliceEnd) {
-      await nextTurn();
-      sliceEnd = inner.root.clock.now() + SLICE_MICROS;
-    }
-    if (group.state !== "joining") descriptions.push(describeReplica(host, group));
-    else {
-      // What a former member remembers of a group is out of date, so it is never shown.
-      const list = listOf(inner.root);
-      const record = list === "notStarted" ? null : list.find(group.name);
-      const voters = record === null ? undefined : locationOf(record)?.voters;
-      descriptions.push({ ...group, leader: null, voters: voters ?? [], warnings: voters?.length === 0 ? [NO_HOSTS] : [] });
-    }
-  }
-  return descriptions;
+  return inSlices(inner.root.clock, groups, (group) => {
+    if (group.state !== "joining") return describeReplica(host, group);
+    // What a former member remembers of a group is out of date, so it is never shown.
+    const list = listOf(inner.root);
+    const record = list === "notStarted" ? null : list.find(group.name);
+    const voters = record === null ? undefined : locationOf(record)?.voters;
+    return { ...group, leader: null, voters: voters ?? [], warnings: voters?.length === 0 ? [NO_HOSTS] : [] };
+  });
 }
 
 function describeReplica(host: RaftHost, group: RaftHostStatus["groups"][number]): GroupDescription {

@@ -22,6 +22,25 @@ export interface NamedCalls {
   /** Never throws: an error of the query is encoded in the result. */
   query(machine: object, message: Uint8Array, stopwatch?: Stopwatch): Uint8Array;
   digestOf(result: Uint8Array): string;
+  inspect(machine: object): MachineInspection;
+}
+
+/** Values are JSON in the format of the default codec, and times are in ISO 8601. */
+export interface MachineInspection {
+  readonly version: number;
+  readonly stateVersion: number;
+  readonly state: unknown;
+  readonly timerCount: number;
+  readonly timers: readonly { readonly id: number; readonly dueAt: string; readonly command: string; readonly args: unknown }[];
+  readonly eventCount: number;
+  readonly events: readonly {
+    readonly id: number;
+    readonly emittedAt: string;
+    readonly name: string;
+    readonly payload: unknown;
+  }[];
+  /** Whether any value was abbreviated, or any timer or event left out. */
+  readonly truncated: boolean;
 }
 
 /** Returns undefined for a byte-level state machine. */

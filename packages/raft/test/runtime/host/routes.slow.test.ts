@@ -1,6 +1,7 @@
 /** Routed calls between virtual hosts. ../../sim/groups checks their outcomes under random faults. */
 import { describe, expect, it, vi } from "vitest";
 import { type DefinedMachine, defineMachine, type GroupRoute, type RaftError, Rejection } from "../../../src/index.js";
+import { showGroup } from "../../../src/platform/control/groups.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
 import { Fleet } from "./fleet.js";
@@ -565,4 +566,18 @@ describe("no election is caused, and the unsent bytes stay bounded", () => {
     expect(new Set(watches.map(({ values, end }) => `${values.join()} ${String(end)}`))).toEqual(new Set(["0,1 null"]));
     expect(termsOf(world)).toEqual(before);
   });
+});
+
+it("an inspection shows the old state of a replica whose migration has failed", async () => {
+  const broken = define({ version: 2, migrations: { 2: (state: State) => (state.orders[999] as string).length } });
+  let stateMachine = shop;
+  const world = new Shops({ each: () => ({ stateMachine: stateMachine as never }) });
+  await world.settled(world.shop("e").order("anvil"));
+  stateMachine = broken;
+  for (const name of "abc") world.kill(name);
+  for (const name of "abc") world.start(name);
+  await world.pass(8000);
+  expect(await world.errorOf(world.shop("e").order("rope"))).toMatchObject({ reason: "migrationFailed" });
+  const { machine } = await world.settled(showGroup(world.at("e").host, "g0", {}));
+  expect(machine).toMatchObject({ version: 2, stateVersion: 1, state: { orders: ["anvil"] } });
 });

@@ -22,6 +22,9 @@ export class QueriedLedger extends Ledger {
     missing: () => null,
     timeLimitOf: () => ({ ms: Number.POSITIVE_INFINITY, name: () => "all" }),
     barrierOf: () => null,
+    inspect: () => {
+      throw new Error("the simulation inspects no group");
+    },
     query: (machine) => [...(machine as Ledger).snapshot()][0] as Uint8Array,
     digestOf,
   };

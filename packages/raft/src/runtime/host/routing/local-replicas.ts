@@ -15,6 +15,7 @@ import { acceptProposal, refuseProposal, submitQuery } from "../../group/request
 import type { RoutedRequest } from "../../wire/routed-notes.js";
 import { electionTimeouts, type HostView, isRemoved, listOf } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
+import { inspectGroup, isInspection } from "./inspection.js";
 import { mayServe, PATIENCE_TIMEOUTS } from "./rules.js";
 
 /** Called once. With neither an error nor a result, the result of a held query has not changed. */
@@ -113,6 +114,7 @@ export class LocalReplicas {
     invariant(serving.node === null, "a routed request reaches one replica, once", node.name ?? "");
     serving.node = node;
     if (request.operation === "command") this.#propose(serving, node, request.message, expiresAt - now, this.#settleCommand);
+    else if (isInspection(request.message)) this.#inspect(serving, node, expiresAt - now);
     else this.#query(serving, node, request.seen?.index ?? null, true);
   }
 
@@ -127,6 +129,7 @@ export class LocalReplicas {
     if (!isVoting(node)) return notAVoter();
     const { machine, isDropped } = node.running.runner;
     if (isDropped) return notExecuted("notLeader", "its replica is restoring a snapshot");
+    if (operation === "query" && isInspection(message)) return node;
     return missingCode(namedCallsOf(machine), operation, message) ?? node;
   }
 
@@ -162,6 +165,13 @@ export class LocalReplicas {
     const refusal = result === null ? (error ?? unexplained()) : (serving.node?.proposals.refusalIn?.(result.result) ?? null);
     this.#finish(serving, refusal, refusal === null ? result : null);
   };
+
+  #inspect(serving: Serving, node: Group, timeout: Micros): void {
+    const run = (machine: object): ProposeResult => ({ result: inspectGroup(node, machine), index: 0, term: 0 });
+    serving.abandonRead = submitQuery(node, "linearizable", Math.max(1, timeout) / 1000, run, (error, outcome) =>
+      this.#finish(serving, error, outcome?.value ?? null),
+    );
+  }
 
   /** Runs a query once `atLeast` is applied, or linearizably. A held query runs again after every change. */
   #query(serving: Serving, node: Group, atLeast: number | null, mayNeedBarrier: boolean): void {
