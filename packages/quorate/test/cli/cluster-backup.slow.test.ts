@@ -70,7 +70,7 @@ test("handlers that run during a restore find every object, and create none empt
       noted: (name) => objects.user(name, PATIENT).deliver("noted"),
       closed: () => objects.org.remove("gone"),
     });
-  expect(await quorate("restore", backup, "--data", data)).toMatch(/^0: .*restored 32 groups$/s);
+  expect(await quorate("restore", backup, "--data", data)).toMatch(/^0: .*restored 32 groups.*the restore has opened/s);
   const inboxOf = (name: string) => host.objects.user(name, PATIENT).inbox();
   for (const name of users) {
     await until(

@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { BackupProgress, ClusterBackup, ClusterRestore, GroupFailure } from "@quorate/raft";
-import { type ControlRequest, checkClusterBackup, type GroupsFailed } from "@quorate/raft/internal";
+import { type ControlReply, type ControlRequest, checkClusterBackup, type GroupsFailed } from "@quorate/raft/internal";
 import { hasLiveNode } from "../../embedded/attach.js";
 import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
@@ -54,7 +54,9 @@ export async function restoreCluster(command: Command<"restoreCluster">, host: O
   const earlier = restored < groups ? `, of which an earlier run had restored ${groups - restored}` : "";
   const lines = [
     ...skipped.map((failure) => `skipped ${lineOf(failure)}`),
-    ...removed.map((name) => `${printable(JSON.stringify(name))} has been removed since it was restored`),
+    ...removed.map(
+      (name) => `${printable(JSON.stringify(name))} has been removed since, or was skipped: quorate group restore brings it back`,
+    ),
     `${file}: restored ${countOf(groups)}${earlier}`,
   ];
   report(host, command, lines, { directory: file, ...result });
@@ -95,9 +97,18 @@ async function callHost<Result>(
   return await withProgress(host, async (progress) => {
     progress.aftermath = aftermath;
     const show = shownOn(progress);
+    let hasOpened = false;
+    const onItem = ({ item }: ControlReply): void => {
+      if (!hasOpened && (item as BackupProgress).activity === "restoring") {
+        hasOpened = true;
+        progress.clear();
+        host.inform("the restore has opened, so clients may connect: until it has finished, nobody else can create groups");
+      }
+      show(item as BackupProgress);
+    };
     try {
       // An interruption throws in the callback, or else ends the process. Either closes the socket, which stops the host's call.
-      const call = new NodeClient(directory).call(request, NO_SILENCE_LIMIT, ({ item }) => show(item as BackupProgress));
+      const call = new NodeClient(directory).call(request, NO_SILENCE_LIMIT, onItem);
       return (await progress.unlessInterrupted(call)) as Result | GroupsFailed;
     } catch (error) {
       throw failureOf(error, directory);

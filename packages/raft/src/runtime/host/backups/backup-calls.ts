@@ -47,7 +47,7 @@ export interface ClusterRestore {
   readonly groups: number;
   /** How many of them this call has restored. Earlier calls have restored the others. */
   readonly restored: number;
-  /** The groups that were restored, but have been removed since. */
+  /** The groups that the cluster lacks, because they have been removed since, or because an earlier call with `force` has skipped them. */
   readonly removed: readonly string[];
   /** With `force`, the groups that were given up, because the backup lacks them or their files are damaged. */
   readonly skipped: readonly GroupFailure[];

@@ -146,7 +146,11 @@ export function* verifyGroups(
   { groups, missing }: Manifest,
   report: (progress: BackupProgress) => void,
 ): Task<readonly GroupFailure[]> {
-  const failures = missing.map(({ name, reason }) => ({ name, reason: `it was not saved: ${reason}` }));
+  const names = new Set(groups.map(({ name }) => name));
+  const failures = missing.map(({ name, reason }) => ({
+    name,
+    reason: `${names.has(name) ? "only an earlier run has saved it" : "it was not saved"}: ${reason}`,
+  }));
   let [done, bytes] = [0, 0];
   const verify = function* (group: SavedGroup): Task<void> {
     report({ activity: "verifying", groups: groups.length, done, bytes });
