@@ -333,6 +333,10 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   readonly refusalIn = decodeRefusal;
   readonly slotsIn = slotsIn;
 
+  get hasKeys(): boolean {
+    return this.keys.oldest !== undefined;
+  }
+
   oldestEventMs(): number {
     const [oldest] = this.events.items.values();
     return oldest === undefined ? 0 : Math.max(0, Date.now() - oldest.at);

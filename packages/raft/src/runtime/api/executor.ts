@@ -68,6 +68,8 @@ export interface Executor {
   readonly nextMigration: number;
   /** How many accesses to the state have thrown `migrationPending`. The node compares it, because a query can catch the error. */
   readonly refusedReads: number;
+  /** Whether the results of commands with a `key` are stored. */
+  readonly hasKeys?: boolean;
   /** How long the oldest unhandled event has waited, or 0 if there is none. */
   oldestEventMs?(): number;
   /** The error in a command's result if the leader has refused the command, or null. */

@@ -1,7 +1,9 @@
 /** Superseded data leaves every running host's directory: when `purge` is called, and otherwise within the period. */
 import { describe, expect, test } from "vitest";
 import type { Index } from "../../../src/core/index.js";
+import { defineMachine } from "../../../src/machine/index.js";
 import type { PurgeResult } from "../../../src/runtime/api/purge.js";
+import { createHostApi, type RaftHost } from "../../../src/runtime/facade/raft-host.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import { openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
 import type { RaftError } from "../../../src/runtime/index.js";
@@ -67,6 +69,13 @@ class World extends RecoveryWorld {
   override values(name: string, group: string): readonly number[] {
     this.until("the group is open", () => this.at(name).host.find(group)?.state === "open");
     return super.values(name, group);
+  }
+
+  async settle<T>(call: Promise<T>): Promise<T> {
+    let isSettled = false;
+    void Promise.allSettled([call]).then(() => (isSettled = true));
+    while (!isSettled) await Promise.resolve(this.run(100));
+    return call;
   }
 
   holding(text: string, names = this.hosts.map(({ name }) => name).join("")): string[] {
@@ -387,5 +396,37 @@ describe("without a call", () => {
     virtualDisk.capacity = Number.POSITIVE_INFINITY;
     world.run(16_000);
     expect(world.holding(SECRET)).toEqual([]);
+  });
+});
+
+describe("objects", () => {
+  const user = defineMachine({
+    version: 1,
+    initial: { notes: [] as string[] },
+    commands: { add: (state, text: string) => state.notes.push(text), take: (state) => state.notes.pop() },
+  });
+
+  test.each(["purge", "a day"])("%s removes a removed object, a deleted value and the result of an expired key", async (how) => {
+    const world = new World({ ...SLOW, ...DEFAULT_LOG, objects: { user } });
+    world.until("the hosts are ready", () => world.hosts.every(({ host }) => host.formats.isOpen));
+    const { objects } = createHostApi(world.at("a").host) as unknown as RaftHost<Ledger, { user: typeof user }>;
+    const patient = { timeoutMs: HOUR_MS };
+    for (const name of [NAME, "bob"]) await world.settle(objects.user(name, patient).add(SECRET));
+    await world.settle(objects.user.remove(NAME, patient));
+    expect(await world.settle(objects.user("bob", { ...patient, key: "old" }).take())).toBe(SECRET);
+    // An idle group sweeps by itself only once this later key has expired too.
+    world.run(0.8 * HOUR_MS);
+    const repeat = () => world.settle(objects.user("bob", { ...patient, key: "new" }).add("kept"));
+    await repeat();
+    world.run(0.3 * HOUR_MS);
+    for (const text of [SECRET, NAME]) expect(world.holding(text).length).toBeGreaterThanOrEqual(3);
+    if (how === "purge") expect([world.purge(), await repeat()]).toEqual([NOTHING_LEFT, 1]);
+    else world.run(24 * HOUR_MS);
+    expect([world.holding(SECRET), world.holding(NAME)]).toEqual([[], []]);
+    // The last key expires, and the passes end.
+    world.run(26 * HOUR_MS);
+    const { operations } = world;
+    world.run(24 * HOUR_MS);
+    expect(world.operations).toBe(operations);
   });
 });

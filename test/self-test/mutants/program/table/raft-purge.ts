@@ -67,9 +67,17 @@ export const PURGE: readonly Mutant[] = [
     {
       id: "PU09",
       title: "an idle group keeps the results of an abandoned session",
-      find: "else yield* expireSessions(node);",
+      find: "else yield* expireResults(node);",
       replace: "",
       caughtBy: by("names an open session"),
+    },
+  ]),
+  ...bugsIn(`${RUNTIME}/process/purge/replica.ts`, by("an expired key"), [
+    {
+      id: "PU12",
+      title: "an expired key's result stays until the newest key has expired",
+      find: " || node.executor?.hasKeys === true",
+      replace: "",
     },
   ]),
   ...bugsIn(`${RUNTIME}/process/purge/purger.ts`, by("a day removes"), [

@@ -2,7 +2,7 @@
  * One *pass* removes from a member's directory everything that was superseded before the pass began:
  *
  * 1. If `purge` has asked for it, every replica catches up with its leader. A scheduled pass leaves late commands to the next one.
- * 2. Sessions whose time is up expire, with their results.
+ * 2. Sessions and idempotency keys whose time is up expire, with their results.
  * 3. A host waits briefly for the groups that are starting, or whose data is about to be deleted.
  * 4. The log seals its segment.
  * 5. A few replicas at a time store their state twice, so that repair still has two snapshots. They then delete their older snapshots,
@@ -18,7 +18,7 @@ import { type Task, together } from "../../task.js";
 import type { HostPurge, IdleData } from "../many-groups.js";
 import type { RunningGroups } from "../running-groups.js";
 import { type Findings, subjectOf } from "./findings.js";
-import { catchUp, dropSuperseded, expireSessions, keepsResults, pause } from "./replica.js";
+import { catchUp, dropSuperseded, expireResults, hasSessionResults, pause } from "./replica.js";
 
 /** Each of these may wake an idle group, or wait for a leader. */
 const MAX_CATCHING_UP = 128;
@@ -42,7 +42,7 @@ export function* runPass(parts: PassParts, isRequested: boolean, findings: Findi
   const prepare = function* (node: Group): Task<void> {
     if (node.running === null || node.isNonMember) return;
     if (isRequested && !(yield* catchUp(node))) behind.add(node);
-    else yield* expireSessions(node);
+    else yield* expireResults(node);
   };
   // The list comes first, because it says which of the other groups were removed.
   yield* prepare(root);
@@ -67,7 +67,7 @@ export function* runPass(parts: PassParts, isRequested: boolean, findings: Findi
       findings.add("replica", subject, "no leader has confirmed that the replica is up to date. Purge again once there is one");
     if (node.running.runner.durable !== null)
       findings.add("database", subject, "the state machine has its own storage, which it must erase itself");
-    if (keepsResults(node))
+    if (hasSessionResults(node))
       findings.add("session", subject, "an open session keeps its latest results until its next command, or until it ends");
     const failure = yield* dropSuperseded(root, node);
     if (failure === null || node.removal !== null) return;

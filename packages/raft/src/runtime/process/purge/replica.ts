@@ -17,15 +17,19 @@ const NO_SESSION = 0;
 
 const STOPPED = "the replica stopped during the purge. Purge again";
 
-export function keepsResults({ running }: Group): boolean {
+export function hasSessionResults({ running }: Group): boolean {
   for (const { keptBytes } of running?.runner.sessions.sessions.values() ?? []) if (keptBytes > 0) return true;
   return false;
+}
+
+function mayHaveExpired(node: Group): boolean {
+  return !node.isNonMember && (hasSessionResults(node) || node.executor?.hasKeys === true);
 }
 
 export function mayHaveSuperseded(node: Group): boolean {
   const { running } = node;
   if (running === null) return false;
-  return running.snapshots.compaction.keepsDataBefore(running.raft.lastApplied) || (keepsResults(node) && !node.isNonMember);
+  return running.snapshots.compaction.keepsDataBefore(running.raft.lastApplied) || mayHaveExpired(node);
 }
 
 /** Returns whether the replica has applied every command that was acknowledged before the call. */
@@ -34,9 +38,12 @@ export function catchUp(node: Group): Task<boolean> {
   return call((done) => submitRead(node, "linearizable", timeoutMs, (error) => done(null, error === null)));
 }
 
-/** Only a session entry advances the sessions' clock, so an idle group would keep the results of an abandoned session forever. */
-export function* expireSessions(node: Group): Task<void> {
-  if (!keepsResults(node)) return;
+/**
+ * Stored results expire only through the log, so an idle group needs an entry. This one changes nothing else. It advances the sessions'
+ * clock, and a versioned leader begins its batch by sweeping the expired keys.
+ */
+export function* expireResults(node: Group): Task<void> {
+  if (!mayHaveExpired(node)) return;
   const timeoutMs = LEADER_TIMEOUTS * node.options.electionTimeoutMs;
   yield* perform((done) => retryUntilKnown(node, { kind: "keepAlive", session: NO_SESSION }, timeoutMs, () => done(null)));
 }
