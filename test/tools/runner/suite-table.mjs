@@ -117,6 +117,7 @@ export const SUITES = {
       `${RAFT}/machine/libraries.slow.test.ts`,
       `${RAFT}/machine/model.slow.test.ts`,
       `${RAFT}/machine/one-pass.test.ts`,
+      `${RAFT}/machine/pending-tree.test.ts`,
     ],
     numbers: { seeds: "DIFFERENTIAL_SEEDS", "first-seed": "DIFFERENTIAL_FIRST_SEED" },
     env: { DIFFERENTIAL_SEEDS: "1000" },

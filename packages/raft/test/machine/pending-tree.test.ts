@@ -15,6 +15,9 @@ import { SeededRandom } from "../../src/sim/index.js";
 
 type Container = unknown[] | Map<unknown, unknown> | Set<unknown> | Record<string, unknown>;
 
+const FIRST_SEED = Number(process.env["DIFFERENTIAL_FIRST_SEED"] ?? 0);
+const SEEDS = Array.from({ length: Number(process.env["DIFFERENTIAL_SEEDS"] ?? 24) }, (_, index) => FIRST_SEED + index);
+
 const KEYS = ["a", "b", "c", "7", "2"];
 /** More than a list of members holds without an index. */
 const MAP_KEYS = [...KEYS, "d", "e", "f", 0, 1, Number.NaN, null];
@@ -81,7 +84,7 @@ function initialState(seed: number): Container {
   return [queue, { queue }, { queue, map: new Map([["a", { b: [1, 2] }]]), list: [{ a: 1 }, [2]] }][seed % 3] as Container;
 }
 
-test.each(Array.from({ length: 24 }, (_, seed) => seed))("seed %i", (seed) => {
+test.each(SEEDS)("seed %i", (seed) => {
   const random = new SeededRandom(seed);
   const tree = new StateTree(initialState(seed), true);
   let pending = new PendingTree();
