@@ -1,11 +1,12 @@
 /** A `key` makes a command safe to repeat. test/sim/groups checks that under random faults. */
 import { describe, expect, test } from "vitest";
-import { CommandError, defineMachine, Rejection } from "../../src/index.js";
+import { CommandError, defineMachine, type ProposeOptions, Rejection } from "../../src/index.js";
 import { backgroundOf } from "../../src/machine/api/timing.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
-import { decodeResult, withKey } from "../../src/machine/values/messages.js";
+import { decodeResult, encodeFailure, encodeResult, withKey } from "../../src/machine/values/messages.js";
 import { digestOf } from "../../src/machine/versioned/argument-digest.js";
 import type { VersionedMachine } from "../../src/machine/versioned/machine.js";
+import { unknownOutcome } from "../../src/runtime/group/outcomes.js";
 import { createTestCluster, createTestMachine } from "../../src/testing.js";
 import { LocalLeader, restored } from "./local.js";
 
@@ -139,6 +140,26 @@ describe("the limits", () => {
     expect(await add("f")).toBe(6);
   });
 
+  test("a snapshot has the keys of commands that fit only in format 2, even before the first batch entry", () => {
+    const floats = defineMachine({
+      version: 1,
+      initial: { halves: [] as number[], calls: 0 },
+      commands: {
+        fill(state) {
+          state.halves = Array.from({ length: 10_000 }, () => 0.5);
+          return ++state.calls;
+        },
+      },
+    });
+    let now = 0;
+    const context = { mayUseBatches: () => true, now: () => (now += 5) };
+    const fill = (leader: Pick<LocalLeader<unknown, unknown>, "run">, key: string) =>
+      decodeResult(defaultCodec, leader.run([withKey(key, floats.prepare("fill").command)])[0] as Uint8Array);
+    const first = new LocalLeader(floats, floats(), context);
+    expect([fill(first, "a"), fill(first, "b")]).toEqual([1, 2]);
+    expect(fill(new LocalLeader(floats, restored(floats, first.machine), context), "a")).toBe(1);
+  });
+
   test("a result that cannot be stored fails its command", async () => {
     const keyed = till.at(createTestMachine(till), { key: "a" });
     await expect(keyed.echo(70_000)).rejects.toThrow(/changed nothing.*limits\.keyResultBytes/);
@@ -147,6 +168,31 @@ describe("the limits", () => {
 
   test.each(["", "\ud800", "x".repeat(1025), 5])("an invalid key is refused (%#)", (key) => {
     expect(() => till.at(createTestMachine(till), { key: key as string })).toThrow(/key is .*1 to 1024 characters/);
+  });
+});
+
+describe("after an attempt with an unknown outcome", () => {
+  /** A node that loses its first command, and responds to the others with `result`. */
+  function losingFirst(result: Uint8Array) {
+    const timeouts: (number | undefined)[] = [];
+    const propose = async (_command: Uint8Array, options?: ProposeOptions) => {
+      if (timeouts.push(options?.timeoutMs) === 1) throw unknownOutcome("leadershipLost", "the leader was lost");
+      return { result, index: 1, term: 1 };
+    };
+    return { node: { propose, read: () => Promise.reject(new Error("unused")) }, timeouts };
+  }
+
+  test("a failure leaves the outcome unknown, because it does not stop that attempt", async () => {
+    const { node, timeouts } = losingFirst(encodeFailure("a bug"));
+    const unknown = { outcome: "unknown", cause: new CommandError("a bug") };
+    await expect(till.client(node, { key: "a", timeoutMs: HOUR }).needsOpen()).rejects.toMatchObject(unknown);
+    expect(timeouts).toHaveLength(2);
+  });
+
+  test("no retry outlasts the key", async () => {
+    const { node, timeouts } = losingFirst(encodeResult(defaultCodec, 1));
+    expect(await till.client(node, { key: "a", timeoutMs: 2 * HOUR }).add(1)).toBe(1);
+    expect(timeouts[1]).toBeLessThanOrEqual(HOUR);
   });
 });
 

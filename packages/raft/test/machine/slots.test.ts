@@ -7,7 +7,7 @@ import { encodeRefusal } from "../../src/machine/values/messages.js";
 import { SizeMeter } from "../../src/machine/values/size-meter.js";
 import { prepareCall } from "../../src/machine/values/typed-call.js";
 import { slotsIn } from "../../src/machine/versioned/batch-entry.js";
-import { decodeEffects } from "../../src/machine/versioned/entries.js";
+import { decodeEffects, encodeEffects } from "../../src/machine/versioned/entries.js";
 import { PLAIN_SLOT } from "../../src/runtime/api/executor.js";
 import type { TypedCall } from "../../src/runtime/api/typed-call.js";
 import { MachineRunner } from "../../src/runtime/group/machine/machine-runner.js";
@@ -285,4 +285,10 @@ describe("on a node", () => {
     );
     expect(replies).toEqual([undefined, "opened"]);
   });
+});
+
+test("the changes of a migration are not mistaken for slots", () => {
+  const empty = new Uint8Array(0);
+  const effects = { name: empty, result: empty, changes: new Uint8Array(0x2004), steps: [] };
+  expect(slotsIn(encodeEffects({ base: 1, stamp: 2 }, effects))).toBe(0);
 });

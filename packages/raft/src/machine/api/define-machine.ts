@@ -83,7 +83,11 @@ export function defineMachine<
     (target, name, callOptions, key) =>
     async (...args) => {
       const command = checkCall(codec, name, args, MAX_COMMAND_BYTES);
-      if (key !== undefined) return decodeResult(codec, await callWithKey(target, withKey(key, bytesOf(command)), callOptions));
+      if (key !== undefined)
+        return decodeResult(
+          codec,
+          await callWithKey(target, withKey(key, bytesOf(command)), callOptions, versioning.limits.keyMs),
+        );
       const result = decodeResult(codec, (await sendCall(target, command, callOptions)).result);
       return result === undefined && !(command instanceof Uint8Array) ? command.result : result;
     };

@@ -5,8 +5,9 @@ import { clockOf, sendCall } from "../../runtime/api/typed-call.js";
 import { notExecuted } from "../../runtime/group/outcomes.js";
 import { micros } from "../../runtime/group/requests.js";
 import { asUnknown } from "../../runtime/group/sessions/retry-until-known.js";
-import { NOT_A_COMMAND } from "../values/errors.js";
-import { decodeRefusal, encodeFailure, KEYS_UNSUPPORTED } from "../values/messages.js";
+import { CommandError, NOT_A_COMMAND } from "../values/errors.js";
+import { decodeRefusal, encodeFailure, isFailure, KEYS_UNSUPPORTED } from "../values/messages.js";
+import { decodeText } from "../values/text.js";
 import { backgroundOf, type Timing } from "./timing.js";
 import type { WatchedNode } from "./watch.js";
 
@@ -15,28 +16,37 @@ const MAX_PAUSE_MS = 200;
 /** What a leader of release 0.13.0 makes of a command with a key. */
 const NOT_UNDERSTOOD = encodeFailure(NOT_A_COMMAND);
 
-/** Returns the encoded result. */
+/** Returns the encoded result. `keyMs` is how long a key lasts. */
 export async function callWithKey(
   target: Pick<WatchedNode, "propose">,
   message: Uint8Array,
   options: Omit<ProposeOptions, "session">,
+  keyMs: number,
 ): Promise<Uint8Array> {
   const timing = timingOf(target);
-  const deadline = timing.now() + micros(options.timeoutMs) / 1000;
-  let inDoubt = false;
+  let deadline = timing.now() + micros(options.timeoutMs) / 1000;
+  /** The error of the first attempt whose outcome is unknown. */
+  let doubt: RaftError | null = null;
   for (let [attemptOptions, pauseMs] = [options, FIRST_PAUSE_MS]; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    const start = timing.now();
     let error: RaftError;
     try {
       // A program's `propose` may transfer the buffer.
       const { result } = await sendCall(target, message.slice(), attemptOptions);
       const refusal = decodeRefusal(Buffer.compare(result, NOT_UNDERSTOOD) === 0 ? KEYS_UNSUPPORTED : result);
-      if (refusal === null) return result;
-      error = refusal;
+      if (refusal !== null) error = refusal;
+      else if (doubt !== null && isFailure(result)) error = failedInDoubt(doubt, result);
+      else return result;
     } catch (thrown) {
       if (!(thrown instanceof RaftError)) throw thrown;
       error = thrown;
     }
-    inDoubt ||= error.outcome !== "not-executed";
+    if (doubt === null && error.outcome !== "not-executed") {
+      doubt = error;
+      // Once this attempt's key has expired, a further attempt would apply the command again.
+      deadline = Math.min(deadline, start + keyMs);
+    }
+    const inDoubt = doubt !== null;
     if (!isRetried(error, inDoubt, options) || timing.now() + 2 * pauseMs >= deadline) throw acrossAttempts(error, inDoubt);
     await timing.sleep(pauseMs);
     const timeoutMs = deadline - timing.now();
@@ -44,6 +54,13 @@ export async function callWithKey(
       throw acrossAttempts(notExecuted("timeout", `timeoutMs elapsed after this error: ${error.message}`), inDoubt);
     attemptOptions = { ...options, timeoutMs };
   }
+}
+
+/** A failure stores no key, so an earlier attempt that is still on its way can succeed afterwards. */
+function failedInDoubt({ code }: RaftError, result: Uint8Array): RaftError {
+  const cause = new CommandError(decodeText(result, 1));
+  const message = `${cause.message}; an earlier attempt may still be executed`;
+  return new RaftError(code, message, { outcome: "unknown", retry: "now", cause });
 }
 
 function timingOf(target: Pick<WatchedNode, "propose">): Pick<Timing, "now" | "sleep"> {
@@ -57,8 +74,9 @@ function timingOf(target: Pick<WatchedNode, "propose">): Pick<Timing, "now" | "s
 }
 
 /** An error that the caller can act on is reported at once, unless only another attempt can tell an earlier one's outcome. */
-function isRetried({ code, reason, retry }: RaftError, inDoubt: boolean, { onlyInTerm = 0 }: ProposeOptions): boolean {
+function isRetried({ code, reason, retry, cause }: RaftError, inDoubt: boolean, { onlyInTerm = 0 }: ProposeOptions): boolean {
   if (code === "timeout" || code === "aborted" || (code === "notLeader" && onlyInTerm !== 0)) return false;
+  if (cause instanceof CommandError) return false;
   // The members of a cluster that has just started announce their release within moments.
   if (reason === "upgradePending" || code === "resultUnavailable") return true;
   return retry === "now" && (inDoubt || code === "notLeader");

@@ -38,7 +38,10 @@ const STEPS = 4;
 
 /** The number of slots in an entry, without decoding it. 0 if it has a single result. */
 export function slotsIn(data: Uint8Array): number {
-  return data[0] === EFFECTS && data[NAME_AT] === 0 ? countSlots(data, RESULT_AT) : 0;
+  const count = data[0] === EFFECTS && data[NAME_AT] === 0 ? countSlots(data, RESULT_AT) : 0;
+  // A migration has an empty result, so the length of its changes is in that place.
+  for (let at = NAME_AT + 1; count > 0 && at < RESULT_AT; at += 1) if (data[at] !== 0) return count;
+  return 0;
 }
 
 export class BatchEncoder {

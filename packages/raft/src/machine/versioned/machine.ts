@@ -166,6 +166,8 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
 
   #applySteps(steps: readonly Step[], stamp: number): void {
     for (const step of steps) {
+      // A large command can have an entry of format 2, even if it stores a key before the first batch entry.
+      if (step.kind === "key") this.header.entryFormat = BATCH_FORMAT;
       if (step.kind === "version") this.header.version = step.version;
       else if (step.kind === "remove") this[step.backlog].remove(step.id);
       else if (step.kind === "key") this.keys.add(step.key);

@@ -1,4 +1,5 @@
 /** Runs the commands of one request in a versioned leader's batch, and collects the entries that replace them. */
+import { invariant } from "../../../core/invariants.js";
 import type { ProposeOutcome } from "../../../core/replication/log-append.js";
 import { EMPTY_BYTES, type Index, type MemberId, type ProposedType } from "../../../core/types.js";
 import type { Batch } from "../../api/executor.js";
@@ -61,8 +62,12 @@ export class JobList {
     else if (command !== undefined)
       this.#runInSession(command as Uint8Array, this.#sessions?.[position] ?? null, revealsIndex, decide);
     if (this.#position < commands.length) return null;
-    if (batch.hasSlots) return { type: "command", ...batch.take() };
-    return { type: this.#request.entryType, entries: this.#sessions === null ? batch.take().entries : this.#sessionEntries };
+    if (!batch.hasSlots)
+      return { type: this.#request.entryType, entries: this.#sessions === null ? batch.take().entries : this.#sessionEntries };
+    const { entries, counts } = batch.take();
+    const slots = counts.reduce((sum, count) => sum + count, 0);
+    if (slots !== commands.length) invariant(false, "a request has one slot per command", `${slots} for ${commands.length}`);
+    return { type: "command", entries, counts };
   }
 
   /** A retry must not run again. It is still logged, because the session table responds to it with the first result. */
