@@ -4,6 +4,7 @@ import { busyTable } from "./groups/busy.js";
 import { erasureTables } from "./groups/erasure.js";
 import { hostLossTable } from "./groups/host-loss.js";
 import { idleTable } from "./groups/idle.js";
+import { objectTable } from "./groups/objects.js";
 import { placementTables } from "./groups/placement.js";
 import { routeTables } from "./groups/routes.js";
 import { scaleOutTable } from "./groups/scale-out.js";
@@ -12,7 +13,7 @@ import { runBench } from "./one-table.js";
 await runBench({
   name: "groups",
   about:
-    "Many Raft groups: their cost when idle, their throughput compared with Dragonboat, the loss of a host, scaling out, routes, placement and erasure.",
+    "Many Raft groups: their cost when idle, their throughput compared with Dragonboat, the loss of a host, scaling out, routes, objects, placement and erasure.",
   numbers: {
     groups: { meaning: "the number of idle groups, or 0 to skip them", standard: 1000, low: 0, high: 2000 },
     seconds: { meaning: "how long idle groups are measured", standard: 20, low: 1, high: 600 },
@@ -34,6 +35,12 @@ await runBench({
       standard: 10_000,
       low: 0,
       high: 10_000,
+    },
+    "object-ms": {
+      meaning: "the length of a round of commands to objects, or 0 to skip objects",
+      standard: 2500,
+      low: 0,
+      high: 60_000,
     },
     "placed-groups": {
       meaning: "the number of groups that move from three hosts to six, or 0 to skip that",
@@ -77,6 +84,7 @@ await runBench({
     const hostLoss = lossGroups === 0 ? [] : [...(await hostLossTable(directory, lossGroups)), ""];
     const scaleOut = spreadGroups === 0 ? [] : [...(await scaleOutTable(directory, spreadGroups)), ""];
     const routed = routedGroups === 0 ? [] : [...(await routeTables(directory, routedGroups)), ""];
+    const objects = numbers["object-ms"] === 0 ? [] : [...(await objectTable(directory, numbers["object-ms"])), ""];
     const placed = placedGroups === 0 ? [] : [...(await placementTables(directory, placedGroups, numbers["routed-writes"])), ""];
     const purged =
       purgedGroups === 0
@@ -87,6 +95,6 @@ await runBench({
         ? []
         : [...(await backupTable(directory, backedUpGroups, numbers["large-mib"], numbers["routed-writes"])), ""];
     const idle = groups === 0 ? [] : [...(await idleTable(directory, groups, seconds)), ""];
-    return [...busy, ...hostLoss, ...scaleOut, ...routed, ...placed, ...purged, ...backedUp, ...idle].slice(0, -1);
+    return [...busy, ...hostLoss, ...scaleOut, ...routed, ...objects, ...placed, ...purged, ...backedUp, ...idle].slice(0, -1);
   },
 });

@@ -2,6 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { openRaftHost, type RaftHost, type RaftHostOptions, type RaftNode } from "@quorate/raft";
 import { TallyMachine } from "../embedded/tally-machine.js";
+import { KINDS, type ObjectHost, objectMethods } from "./object-calls.js";
 import { counter, routeMethods } from "./route-calls.js";
 import { RoutedWrites } from "./routed-writes.js";
 
@@ -21,8 +22,13 @@ const anyNameOf = (names: readonly string[]) => names[Math.floor(Math.random() *
 const anyOf = (names: readonly string[]) => nodeOf(anyNameOf(names));
 
 const METHODS = {
-  async open(options: Omit<RaftHostOptions, "stateMachine">, machine: "bytes" | "versioned") {
-    host = await openRaftHost({ ...options, stateMachine: () => (machine === "bytes" ? new TallyMachine() : counter()) });
+  async open(options: Omit<RaftHostOptions, "stateMachine">, machine: "bytes" | "versioned" | "objects") {
+    const objects = machine === "objects" ? KINDS : undefined;
+    host = await openRaftHost({
+      ...options,
+      objects,
+      stateMachine: () => (machine === "bytes" ? new TallyMachine() : counter()),
+    });
     address = options.address ?? "";
     if (options.placement !== undefined) host.onReplica(() => (arrivals += 1));
     if (machine === "versioned") host.onReplica((_node, name) => counter.handle(nodeOf(name), {}));
@@ -150,6 +156,7 @@ const METHODS = {
   },
   stopRouting: () => (routing as RoutedWrites).stop(),
   ...routeMethods(() => host as RaftHost<ReturnType<typeof counter>>),
+  ...objectMethods(() => host as ObjectHost),
   close: () => host.close(),
 };
 

@@ -2,12 +2,12 @@
 import { freePorts } from "@quorate/test-support";
 import { count } from "../markdown.js";
 import { median } from "../statistics.js";
+import { compare } from "./compare.js";
 import { type Member, withCluster } from "./hosts.js";
 import type { Calls } from "./route-calls.js";
 
 const HOSTS = ["a", "b", "c", "d", "e"] as const;
 const GROUPS = 200;
-const ROUNDS = 5;
 const ROUND_MS = 2500;
 const LANES = 8;
 const WATCHES = 10_000;
@@ -28,15 +28,6 @@ async function place(members: Members, hosts: readonly (keyof Members)[], groups
   await Promise.all(hosts.map(placeOn));
 }
 
-/** Alternates between two kinds of calls, after a round for warming up. Returns the cells for their medians and ratio. */
-async function compare(routed: Calls, other: Calls, unit: string, measure: (calls: Calls) => Promise<number>): Promise<string> {
-  const rounds: (readonly [number, number])[] = [];
-  for (let round = 0; round <= ROUNDS; round += 1) rounds.push([await measure(routed), await measure(other)]);
-  const warm = rounds.slice(1);
-  const cells = [0, 1].map((side) => `${count(median(warm.map((round) => round[side] ?? 0)))} ${unit}`);
-  return `${cells.join(" | ")} | ${median(warm.map(([one, another]) => one / another)).toFixed(2)}`;
-}
-
 async function comparisons(members: Members): Promise<string[]> {
   const all = Object.values(members);
   const ports = await freePorts(HOSTS.length);
@@ -47,16 +38,16 @@ async function comparisons(members: Members): Promise<string[]> {
   const cpuMicros = async (): Promise<number> => sum(await Promise.all(all.map((member) => member.call("cpuMicros"))));
 
   const foreign = { groups: "foreign", through: "route" } as const;
-  const cpu = await compare(foreign, { ...foreign, through: "http" }, "µs", async (calls) => {
+  const cpu = await compare<Calls>(foreign, { ...foreign, through: "http" }, "µs", async (calls) => {
     const before = await cpuMicros();
     const writes = await writeOnAll(calls, LANES);
     return ((await cpuMicros()) - before) / writes;
   });
   const local = { groups: "local", through: "route" } as const;
-  const throughput = await compare(local, { ...local, through: "node" }, "per second", async (calls) => {
+  const throughput = await compare<Calls>(local, { ...local, through: "node" }, "per second", async (calls) => {
     return (1000 * (await writeOnAll(calls, 200))) / ROUND_MS;
   });
-  const latency = await compare(foreign, { groups: "followed", through: "node" }, "µs", async (calls) => {
+  const latency = await compare<Calls>(foreign, { groups: "followed", through: "node" }, "µs", async (calls) => {
     const times: number[][] = [];
     for (const member of all) times.push((await member.call("write", calls, 1, ROUND_MS / all.length)).times);
     return 1000 * median(times.flat());
