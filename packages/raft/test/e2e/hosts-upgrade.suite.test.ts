@@ -280,3 +280,54 @@ test.skipIf(OLD_PROGRAM === undefined).for(["this build", "the other build"])(
     for (const id of ["a", "b", "c"]) expect(hostOf(id).status().host.warnings.join()).not.toContain("cannot be decoded");
   },
 );
+
+test.skipIf(OLD_PROGRAM === undefined)(
+  "a deploy adds objects to a cluster of the other build, which refuses objects, long names and keys until its last host is upgraded",
+  async () => {
+    const { old, cluster } = await setUp();
+    const define = (build: typeof current) =>
+      build.defineMachine({
+        version: 1,
+        initial: { count: 0 },
+        commands: { add: (state) => ++state.count },
+        queries: { count: (state) => state.count },
+      });
+    const counter = define(current);
+    const hosts = new Map<string, current.RaftHost<ReturnType<typeof counter>, { counter: typeof counter }>>();
+    onTestFinished(async () => void (await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })))));
+    const folder = processes.folder();
+    const hostOf = (id: string) => present(hosts.get(id), id);
+    async function deploy(id: string, build: typeof current): Promise<void> {
+      await hosts.get(id)?.close();
+      const options = { id, cluster, directory: `${folder}/${id}`, stateMachine: define(build) };
+      hosts.set(id, await build.openRaftHost({ ...options, ...(build === current && { objects: { counter } }) }));
+    }
+    const longName = "x".repeat(255);
+    const keyed = () => counter.at(hostOf("a").route("counter/old"), { key: "once" }).add();
+
+    await Promise.all(NAMES.map((id) => deploy(id, old)));
+    await hostOf("a").createGroup("counter/old", LONG_TIMEOUT);
+    for (const id of ["a", "b", "c"]) {
+      await deploy(id, current);
+      const refusal = { reason: "upgradePending", outcome: "not-executed" };
+      await expect(hostOf(id).objects.counter("new", LONG_TIMEOUT).add()).rejects.toMatchObject(refusal);
+      await expect(hostOf(id).createGroup(longName, LONG_TIMEOUT)).rejects.toMatchObject(refusal);
+      await expect(keyed()).rejects.toMatchObject(refusal);
+    }
+    // The refusals have left nothing that prevents a rollback.
+    await deploy("c", old);
+    for (const id of ["c", "d"]) await deploy(id, current);
+
+    for (const id of NAMES) {
+      expect(await retrying(() => hostOf(id).objects.counter("new", { key: "once" }).add())).toBe(1);
+      expect(await retrying(keyed)).toBe(1);
+    }
+    await hostOf("d").createGroup(longName, LONG_TIMEOUT);
+    await expect(hostOf("a").objects.counter("old", LONG_TIMEOUT).add()).rejects.toMatchObject({ reason: "groupExists" });
+    for (const id of NAMES) await deploy(id, current);
+    expect(await retrying(() => hostOf("b").objects.counter.list())).toEqual(["new"]);
+    expect(await retrying(() => counter.at(hostOf("b").route(longName)).add())).toBe(1);
+    await expect(deploy("a", old)).rejects.toThrow("has format 4");
+  },
+  300_000,
+);

@@ -5,7 +5,7 @@ import { type Counted, RandomHosts } from "./random-hosts.js";
 import { failureOf, shrinkHosts, timelineOf } from "./shrink-hosts.js";
 
 export const SEEDS = Number(process.env["GROUP_SEEDS"] ?? 8);
-const first = Number(process.env["GROUP_FIRST_SEED"] ?? 1);
+export const FIRST_SEED = Number(process.env["GROUP_FIRST_SEED"] ?? 1);
 const onlySteps = process.env["GROUP_STEPS"]?.split(",");
 /** Shrinking takes minutes, and a seeded bug needs only the verdict. */
 const shrinks = process.env["GROUP_SHRINK"] !== "no";
@@ -13,7 +13,7 @@ const shrinks = process.env["GROUP_SHRINK"] !== "no";
 /** The runs together must reach everything in `counted`. */
 export function runSeeds(counted: readonly Counted[], variant: Partial<HostPlan> = {}): void {
   const totals = new Map(counted.map((name) => [name, 0]));
-  for (let seed = first; seed < first + SEEDS; seed += 1) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
     const drawn = drawHostPlan(seed);
     const plan = { ...drawn, ...variant, steps: drawn.steps.filter(({ number }) => onlySteps?.includes(String(number)) ?? true) };
     const hosts = new RandomHosts(plan);

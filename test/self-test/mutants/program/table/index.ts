@@ -37,6 +37,7 @@ import { LOG_BUDGET } from "./raft-log-budget.js";
 import { MACHINE } from "./raft-machine.js";
 import { MEMBERS } from "./raft-members.js";
 import { NODE } from "./raft-node.js";
+import { OBJECTS } from "./raft-objects.js";
 import { OFFLINE } from "./raft-offline.js";
 import { OUTCOMES } from "./raft-outcomes.js";
 import { PLACEMENT } from "./raft-placement.js";
@@ -87,6 +88,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FLOW,
   ...GROUPS,
   ...ROUTES,
+  ...OBJECTS,
   ...HEAP,
   ...ITERATORS,
   ...LEADERSHIP,

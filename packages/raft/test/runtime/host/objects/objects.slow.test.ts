@@ -1,4 +1,4 @@
-/** The rules of `host.objects`, one scenario each. test/sim/groups/object-promises.slow.test.ts checks them under random faults. */
+/** The rules of `host.objects`, one scenario each. test/sim/groups/random-objects.slow.test.ts checks them under random faults. */
 import { describe, expect, test } from "vitest";
 import { CommandError, defineMachine, Rejection } from "../../../../src/index.js";
 import { MAX_GROUPS } from "../../../../src/runtime/host/list/capacity.js";
@@ -182,6 +182,18 @@ describe("a removal", () => {
     const [next] = await world.settled(Promise.all([watch.next(), world.on("b").objects.org.remove("acme")]));
     expect(next.done).toBe(true);
     expect(await world.settled(org("acme").open("u"))).toBe(1);
+  });
+
+  test("does not fail a command from a host that has yet to hear of it", async () => {
+    const world = new ObjectHosts("abcd", PLACED);
+    await world.settled(world.on("a").objects.org("acme").open("t"));
+    const voters = (await world.settled(world.on("a").locate("org/acme")))?.voters ?? [];
+    const [voter = "", outsider = ""] = [voters[0], Array.from("abcd").find((name) => !voters.includes(name))];
+    const heals = voters.map((name) => world.network.cut(world.at(name).address, world.at(outsider).address));
+    await world.settled(world.on(voter).objects.org.remove("acme", { timeoutMs: 20_000 }));
+    const opened = world.on(outsider).objects.org("acme", { timeoutMs: 20_000 }).open("u");
+    for (const heal of heals) heal();
+    expect(await world.settled(opened)).toBe(1);
   });
 
   test("makes calls wait until it has finished", async () => {
