@@ -1,4 +1,4 @@
-/** The hosts of the many-groups example, and requests to them. */
+/** The hosts of the objects example, and requests to them. */
 import { fileURLToPath } from "node:url";
 import { freePorts, ProcessCluster, Processes, until } from "@quorate/test-support";
 import { onTestFinished } from "vitest";
@@ -16,8 +16,8 @@ export async function setUpShops(HOSTS = "abcde") {
   const env = { HOSTS, DATA: cluster.folder, PEER_PORT: String(peerPort), HTTP_PORT: String(httpPort) };
   const urlOf = (name: string, path: string): string => `http://${cluster.endpoint(name)}${path}`;
   /** Resolves with the status and the body, or with "failed". */
-  const call = (name: string, method: string, path: string): Promise<string> =>
-    fetch(urlOf(name, path), { method })
+  const call = (name: string, method: string, path: string, key?: string): Promise<string> =>
+    fetch(urlOf(name, path), { method, headers: key === undefined ? {} : { "idempotency-key": key } })
       .then(async (response) => `${response.status} ${(await response.text()).trim()}`)
       .catch(() => "failed");
   return {
@@ -26,7 +26,7 @@ export async function setUpShops(HOSTS = "abcde") {
     urlOf,
     call,
     run(program: string, name = "a", RELEASE = "1") {
-      const path = fileURLToPath(new URL(`../dist/many-groups/${program}.js`, import.meta.url));
+      const path = fileURLToPath(new URL(`../dist/objects/${program}.js`, import.meta.url));
       return cluster.spawn(name, [process.execPath, path, name], { ...env, RELEASE });
     },
     ready: (name: string) =>

@@ -1,18 +1,19 @@
 #!/bin/sh
-# Replaces the outdated pods of servers.yaml: sh update-servers.sh [NAMESPACE]
+# Replaces the outdated pods of servers.yaml, or of a StatefulSet like it: sh update-servers.sh [NAMESPACE [NAME]]
 #
 # Pods are evicted rather than deleted, so the disruption budget applies: a ready server stops only while all others are ready.
 # An outdated server that is unready is replaced at once. If an updated server stays unready, the update waits for it. You can
 # interrupt this script and run it again at any time.
 set -eu
 namespace=${1:-default}
+name=${2:-quorate}
 
 field() {
-  kubectl --namespace "$namespace" get statefulset quorate --output "jsonpath={$1}"
+  kubectl --namespace "$namespace" get statefulset "$name" --output "jsonpath={$1}"
 }
 
 wait_for() {
-  kubectl --namespace "$namespace" wait statefulset quorate --for "jsonpath={$1}=$2" --timeout 10m
+  kubectl --namespace "$namespace" wait statefulset "$name" --for "jsonpath={$1}=$2" --timeout 10m
 }
 
 # evict NAME UID. The UID protects a replacement that has taken the name since the pods were listed.
@@ -28,7 +29,7 @@ wait_for .status.observedGeneration "$generation"
 
 while true; do
   revision=$(field .status.updateRevision)
-  outdated=$(kubectl --namespace "$namespace" get pods --selector "app=quorate,controller-revision-hash!=$revision" \
+  outdated=$(kubectl --namespace "$namespace" get pods --selector "app=$name,controller-revision-hash!=$revision" \
     --output 'jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.deletionTimestamp}{"\n"}{end}')
   [ -n "$outdated" ] || break
   waiting=

@@ -52,14 +52,14 @@ export const SUITES = {
     about:
       "every kind of member is backed up, restored, recovered and replaced, and mistakes are repaired as the messages advise",
     notes:
-      "No acknowledged write may be lost. Also cuts the power at every step of restoring a group, and takes the many-groups\n" +
+      "No acknowledged write may be lost. Also cuts the power at every step of restoring a group, and takes the objects\n" +
       "example through deploys, a rollback, changes of its hosts and a kill.",
     files: [
       `${RAFT}/e2e/drills.slow.test.ts`,
       `${QUORATE}/e2e/drills.slow.test.ts`,
       `${QUORATE}/e2e/mistakes.suite.test.ts`,
       `${RAFT}/runtime/host/restore-group.slow.test.ts`,
-      "examples/test/many-groups-drill.suite.test.ts",
+      "examples/test/objects-drill.suite.test.ts",
     ],
   },
   reference: {

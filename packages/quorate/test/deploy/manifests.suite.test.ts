@@ -81,7 +81,7 @@ describe.skipIf(APISERVER === undefined)("a kube-apiserver that stores its objec
     assert.equal(status, 201, body);
   });
 
-  test.each(["app.yaml", "servers.yaml"])("accepts %s without a warning", async (file) => {
+  test.each(["app.yaml", "servers.yaml", "../../objects/hosts.yaml"])("accepts %s without a warning", async (file) => {
     await using store = connect({ endpoints: [`127.0.0.1:${ports[0]}`], codec: bytes });
     const stored = async (): Promise<number> =>
       (await store.list("/registry/")).filter(({ key }) => key.includes("/example/")).length;

@@ -1,4 +1,4 @@
-/** The many-groups example under load, through a deploy, a rollback, new, retired and lost hosts, deletions, and a restore. */
+/** The objects example under load, through a deploy, a rollback, new, retired and lost hosts, deletions, and a restore. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -9,7 +9,7 @@ import { setUpShops } from "./shops.js";
 
 type Shops = Awaited<ReturnType<typeof setUpShops>>;
 
-/** Writes to one tenant through changing hosts, and watches it on every host. A stream is reopened only when it has ended. */
+/** Orders from one shop, as the buyer of the same name, through changing hosts, and watches it on every host. A stream is reopened only when it has ended. */
 class Customer {
   readonly tenant: string;
   readonly acknowledged: string[] = [];
@@ -27,10 +27,14 @@ class Customer {
   async #write({ call }: Shops, signal: AbortSignal): Promise<void> {
     for (let index = 0; !signal.aborted; index += 1, await pause(100)) {
       const item = `${this.tenant}-${index}`;
-      const [status, body] = (await call("abcdef".charAt(index % 6), "POST", `/shops/${this.tenant}/orders?item=${item}`)).split(
-        " ",
-      );
-      if (status === "503" || status === "404") this.refused.push(item);
+      const order = async (offset: number): Promise<string[]> => {
+        const path = `/shops/${this.tenant}/orders?buyer=${this.tenant}&item=${item}`;
+        return (await call("abcdef".charAt((index + offset) % 6), "POST", path, item)).split(" ");
+      };
+      // Every order is sent twice, to different hosts.
+      const responses = await Promise.all([order(0), order(3)]);
+      if (responses.every(([status]) => status === "503")) this.refused.push(item);
+      const [status, body] = responses.find(([each]) => each === "200") ?? [];
       if (status !== "200") continue;
       this.acknowledged.push(item);
       this.count = Number(body);
@@ -64,13 +68,12 @@ async function setUpDrill(initial = "abcde") {
   const shops = await setUpShops(initial);
   const { run, ready, call, processes, cluster } = shops;
   const running = (): string[] => cluster.names.filter((name) => cluster.isRunning(name));
-  const receipts = new Set<string>();
   const customers: Customer[] = [];
   const load = new AbortController();
   onTestFinished(() => load.abort());
 
   function start(name: string, release: string): void {
-    run("server", name, release).onLine((line) => receipts.add(/"item":"([^"]+)"/.exec(line)?.[1] ?? ""));
+    run("server", name, release);
   }
   async function stop(name: string, signal: NodeJS.Signals | null): Promise<number | null> {
     const child = cluster.member(name);
@@ -80,7 +83,7 @@ async function setUpDrill(initial = "abcde") {
   async function addTenants(count: number): Promise<void> {
     for (let left = count; left > 0; left -= 1) {
       const tenant = `t${customers.length}`;
-      expect(await call("a", "PUT", `/shops/${tenant}`)).toMatch(/^200 /);
+      expect(await call("a", "POST", `/shops/${tenant}/orders?buyer=${tenant}&item=first`)).toBe("200 1");
       customers.push(new Customer(shops, tenant, load.signal));
     }
   }
@@ -121,7 +124,7 @@ async function setUpDrill(initial = "abcde") {
     };
     await until(isSettled, () => `the tenants to settle on ${names}: ${JSON.stringify(status)}`, 120_000, 1000);
     const voters = present(status, "the status").groups.map((group) => group.voters);
-    expect(voters.map(({ length }) => length)).toEqual(customers.map(() => 3));
+    expect(voters.map(({ length }) => length)).toEqual(customers.flatMap(() => [3, 3]));
     expect([...new Set(voters.flat())].sort().join("")).toBe(names);
   }
   /** Ends the load. */
@@ -133,10 +136,11 @@ async function setUpDrill(initial = "abcde") {
       expect(new Set(orders).size).toBe(orders.length);
       expect(orders.filter((item) => acknowledged.includes(item))).toEqual(acknowledged);
       expect(orders.filter((item) => refused.includes(item))).toEqual([]);
-      await until(
-        () => orders.every((item) => receipts.has(item)),
-        () => `the receipts of ${tenant}`,
-      );
+      const purchases = async (): Promise<string[]> =>
+        (JSON.parse((await call("a", "GET", `/customers/${tenant}/purchases`)).slice(4)) as { item: string }[])
+          .map(({ item }) => item)
+          .sort();
+      await expect.poll(purchases, { timeout: 60_000 }).toEqual(orders.toSorted());
     }
   }
 
@@ -160,7 +164,7 @@ async function setUpDrill(initial = "abcde") {
 const LONG = { timeout: 600_000 };
 
 test("no acknowledged order is lost or doubled, and no watch goes silent", LONG, async () => {
-  const { ready, call, start, stop, addTenants, addHost, expectProgress, deploy, quorate, expectAllOrders } = await setUpDrill();
+  const { ready, start, stop, addTenants, addHost, expectProgress, deploy, quorate, expectAllOrders } = await setUpDrill();
   await addTenants(6);
   await deploy("held", ["a", "b"]);
   await addTenants(2);
@@ -179,8 +183,10 @@ test("no acknowledged order is lost or doubled, and no watch goes silent", LONG,
   start("b", "1");
   await ready("b");
   await deploy("2");
-  const [voter = ""] = JSON.parse((await call("a", "PUT", "/shops/t9")).slice(4)) as string[];
-  expect(await quorate(voter, "status --group t9")).toContain("state version 2");
+  type Status = { readonly groups: readonly { readonly name: string; readonly voters: readonly string[] }[] };
+  const [status] = (JSON.parse(await quorate("a", "status --json --timeout-ms 30000")) as { endpoints: Status[] }).endpoints;
+  const [voter = ""] = status?.groups.find(({ name }) => name === "shop/t9")?.voters ?? [];
+  expect(await quorate(voter, "status --group shop/t9")).toContain("state version 2");
   await expectAllOrders();
 });
 
@@ -210,7 +216,7 @@ test("three hosts grow to six, lose one with its disk, and shrink to four, and n
   await expectAllOrders();
 });
 
-/** Deletes and re-creates a shop again and again, while a writer on each host orders from it. */
+/** Deletes a shop again and again, while a writer on each host orders from it, which creates it anew. */
 async function reuseName({ call }: Shops, tenant: string, rounds: number): Promise<void> {
   const hosts = Array.from("abcde");
   const path = `/shops/${tenant}`;
@@ -224,13 +230,12 @@ async function reuseName({ call }: Shops, tenant: string, rounds: number): Promi
   const writers = hosts.map(async (host) => {
     for (let index = 0; round < rounds; index += 1, await pause(5)) {
       const order = { host, item: `${host}-${index}`, round };
-      sent.push({ ...order, response: await call(host, "POST", `${path}/orders?item=${order.item}`) });
+      sent.push({ ...order, response: await call(host, "POST", `${path}/orders?buyer=${tenant}&item=${order.item}`) });
     }
   });
   const acknowledged = () => sent.filter((order) => order.round === round && order.response.startsWith("200 "));
 
   for (; round < rounds; round += 1) {
-    expect(await call(hosts[round % 5] ?? "", "PUT", path)).toMatch(/^200 /);
     // A writer sends one order at a time, so its orders that raced with the deletion and the creation have ended by then.
     await until(
       () => hosts.every((host) => acknowledged().some((order) => order.host === host)),
@@ -240,13 +245,13 @@ async function reuseName({ call }: Shops, tenant: string, rounds: number): Promi
     const orders = JSON.parse((await call("a", "GET", `${path}/orders`)).slice(4)) as string[];
     // The response is the order's position, which any deleted order before it would shift.
     expect(expected.map(({ response }) => orders[Number(response.slice(4)) - 1])).toEqual(expected.map(({ item }) => item));
-    const refused = sent.filter(({ response }) => /^(404|503) /.test(response)).map(({ item }) => item);
+    const refused = sent.filter(({ response }) => response.startsWith("503 ")).map(({ item }) => item);
     expect(orders.filter((item) => deleted.has(item) || refused.includes(item))).toEqual([]);
     for (const item of orders) deleted.add(item);
     expect(await call(hosts[(round + 2) % 5] ?? "", "DELETE", path)).toBe("204 ");
   }
   await Promise.all(writers);
-  expect(sent.filter(({ response }) => !/^(200|404|503|504) /.test(response))).toEqual([]);
+  expect(sent.filter(({ response }) => !/^(200|503|504) /.test(response))).toEqual([]);
 }
 
 test("an order that begins after a deletion never sees the deleted shop, and is never lost with it", LONG, async () => {
@@ -265,13 +270,13 @@ test(
     await old.addTenants(6);
     const idle = Array.from({ length: 120 }, (_, index) => `idle${index}`);
     for (const tenant of idle) {
-      expect(await old.call("a", "PUT", `/shops/${tenant}`)).toMatch(/^200 /);
-      expect(await old.call("b", "POST", `/shops/${tenant}/orders?item=saved`)).toBe("200 1");
+      expect(await old.call("b", "POST", `/shops/${tenant}/orders?buyer=idle&item=saved`)).toBe("200 1");
     }
+    await expect.poll(() => old.call("a", "GET", "/customers/idle/purchases"), { timeout: 60_000 }).toMatch(/^200 /);
     await old.expectProgress("the start");
     const saved = old.customers.map(({ tenant, acknowledged }) => [tenant, [...acknowledged]] as const);
     const backup = join(old.cluster.folder, "nightly");
-    expect(await old.quorate("c", `backup ${backup}`)).toContain("saved 126 groups");
+    expect(await old.quorate("c", `backup ${backup}`)).toContain("saved 133 groups");
     await old.expectAllOrders();
     for (const name of "abcde") {
       await old.stop(name, "SIGKILL");
@@ -293,10 +298,9 @@ test(
     }
     const first = restoreThrough("a");
     const done = await doneAbove(0, first);
-    const later = new Map(idle.map((tenant) => [tenant, false]));
     const clients = idle.map(async (tenant) => {
-      while (!(await call("d", "PUT", `/shops/${tenant}`)).startsWith("200 ")) await pause(100);
-      later.set(tenant, (await call("d", "POST", `/shops/${tenant}/orders?item=later`)).startsWith("200 "));
+      const order = () => call("d", "POST", `/shops/${tenant}/orders?buyer=idle&item=later`, "later");
+      while (!(await order()).startsWith("200 ")) await pause(100);
     });
     await stop("a", "SIGKILL");
     expect(await exitCodeOf(first, "the first restore")).toBe(1);
@@ -305,15 +309,12 @@ test(
     const second = restoreThrough("b");
     await doneAbove(done + 20, second);
     second.kill("SIGKILL");
-    expect(await quorate("c", `restore ${backup}`)).toContain("restored 126 groups");
+    expect(await quorate("c", `restore ${backup}`)).toContain("restored 133 groups");
     await Promise.all(clients);
 
     const ordersOf = async (tenant: string) =>
       JSON.parse((await call("a", "GET", `/shops/${tenant}/orders`)).slice(4)) as string[];
     for (const [tenant, items] of saved) expect(await ordersOf(tenant)).toEqual(expect.arrayContaining([...items]));
-    for (const [tenant, wasAcknowledged] of later)
-      expect((await ordersOf(tenant)).slice(0, wasAcknowledged ? 2 : 1)).toEqual(
-        wasAcknowledged ? ["saved", "later"] : ["saved"],
-      );
+    for (const tenant of idle) expect(await ordersOf(tenant)).toEqual(["saved", "later"]);
   },
 );

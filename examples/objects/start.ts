@@ -13,4 +13,4 @@ for (const name of INITIAL_HOSTS) {
   });
   for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => child.kill());
 }
-console.log(`Once they listen, try: curl -X PUT localhost:${httpOf("a").port}/shops/acme`);
+console.log(`Once they listen, try: curl -X POST 'localhost:${httpOf("a").port}/shops/acme/orders?buyer=ada&item=anvil'`);
