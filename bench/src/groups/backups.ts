@@ -22,7 +22,8 @@ async function rowOf(directory: string, groups: number, largeMiB: number, perSec
     const cells = await withCluster(directory, ALL, SETTINGS, async (members) => {
       const { a, b } = members;
       await settled(members, ALL.length);
-      await a.call("create", groups);
+      const names = Array.from({ length: groups }, (_, index) => `tenant-${index}`);
+      await a.call("fill", names, 0);
       if (largeMiB > 0) await a.call("fill", ["large"], largeMiB);
       await settled(members, ALL.length);
       await a.call("startRouting", perSecond);
