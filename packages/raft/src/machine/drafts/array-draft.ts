@@ -8,6 +8,7 @@ import { type Change, type Move, NONE } from "../values/change.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
 import type { Member } from "../values/round-trip.js";
 import {
+  appended,
   arrayIndex,
   checkShape,
   hasGaps,
@@ -264,15 +265,20 @@ export class ArrayDraft extends Draft {
     const length = this.#length;
     this.#collectChildren(changes, path);
     const remaining = Math.max(0, Math.min(original.length - shifted, length));
-    const members: Member[] = [];
+    let members: Member[] | null = null;
     for (const position of this.#written === null ? NONE : [...this.#written.keys()].sort((one, other) => one - other)) {
       if (position < shifted || position >= shifted + length) continue;
       const value = this.#writtenAt(position - shifted);
       const isSame = isObject(value) && (value === this.#children[position] || isSameLeaf(value, original.at(position)));
-      if (!isSame && !this.reuseChild(String(position), value, changes, path)) members.push([String(position - shifted), value]);
+      if (!isSame && !this.reuseChild(String(position), value, changes, path))
+        members = appended(members, [position - shifted, value]);
     }
-    for (let index = remaining; index < length; index += 1) members.push([String(index), this.#writtenAt(index)]);
-    this.#addChange(changes, path, { members, length, moves: shifted > 0 && remaining > 0 ? [[0, shifted, remaining]] : NONE });
+    for (let index = remaining; index < length; index += 1) members = appended(members, [index, this.#writtenAt(index)]);
+    this.#addChange(changes, path, {
+      members: members ?? NONE,
+      length,
+      moves: shifted > 0 && remaining > 0 ? [[0, shifted, remaining]] : NONE,
+    });
   }
 
   #writtenAt(index: number): unknown {

@@ -40,20 +40,22 @@ export function storedBehind(value: object): object | undefined {
 }
 
 /** The state has been checked, so it has no cycles, getters, holes or symbols. `onContainer` can throw to stop the work. */
-export function copyStored(codec: MachineCodec, root: object, onContainer?: (container: object) => void): unknown {
-  const copyOf = (stored: unknown): unknown => {
-    if (!isObject(stored)) return stored;
-    const kind = kindOf(stored);
-    if (kind === null) return copyLeaf(codec, stored);
-    onContainer?.(stored);
-    if (kind === "set") return new Set(stored as Set<unknown>);
-    if (kind === "array") return (stored as unknown[]).slice(headOf(stored)).map(copyOf);
-    if (kind === "map") return new Map(Array.from(stored as Map<unknown, unknown>, ([key, member]) => [key, copyOf(member)]));
-    const copy = shallowCopy(unguarded(stored));
-    for (const key in copy) if (isObject(copy[key]) && isOwnInLoop(copy, key)) copy[key] = copyOf(copy[key]);
-    return copy;
-  };
-  return copyOf(root);
+export function copyStored(codec: MachineCodec, stored: unknown, onContainer?: (container: object) => void): unknown {
+  if (!isObject(stored)) return stored;
+  const kind = kindOf(stored);
+  if (kind === null) return copyLeaf(codec, stored);
+  onContainer?.(stored);
+  if (kind !== "object") return copyCollection(stored, (member) => copyStored(codec, member, onContainer));
+  const copy = shallowCopy(unguarded(stored));
+  for (const key in copy)
+    if (isObject(copy[key]) && isOwnInLoop(copy, key)) copy[key] = copyStored(codec, copy[key], onContainer);
+  return copy;
+}
+
+function copyCollection(stored: object, copyOf: (member: unknown) => unknown): object {
+  if (Array.isArray(stored)) return stored.slice(headOf(stored)).map(copyOf);
+  if (stored instanceof Set) return new Set(stored);
+  return new Map(Array.from(stored as Map<unknown, unknown>, ([key, member]) => [key, copyOf(member)]));
 }
 
 /** Counts the keys and values of a stored container. */

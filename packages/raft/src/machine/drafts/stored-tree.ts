@@ -19,7 +19,7 @@ import {
   pathTo,
 } from "../values/values.js";
 import type { Draft, Scope } from "./draft.js";
-import { keysOfView } from "./targets.js";
+import { isView, keysOfView } from "./targets.js";
 
 /** Visiting this many containers takes a few milliseconds. */
 const CONTAINERS_PER_STEP = 4096;
@@ -134,6 +134,7 @@ export function* checkState(
  */
 export class Placements implements Inspector {
   readonly keysOf = keysOfView;
+  readonly isView = isView;
   readonly #scope: Scope;
   /** The members that the function has stored in a container, or the copy with which it has replaced that. */
   #placed: { readonly draft: Draft; readonly members: readonly Member[]; readonly copy?: object }[] | null = null;
@@ -155,11 +156,11 @@ export class Placements implements Inspector {
     this.#seen = appended(this.#seen, copy);
   }
 
-  see(container: object, keys?: readonly PropertyKey[]): void {
+  see(container: object, isRecord = false): void {
     this.#seen = appended(this.#seen, container);
     const draft = this.#scope.draftOf(container);
     if (draft !== undefined) this.#moved = appended(this.#moved, draft);
-    else if (keys !== undefined) this.#hasDoubt ||= !hasOnlyFields(container, keys);
+    else if (isRecord) this.#hasDoubt ||= !hasOnlyFields(container);
     else if (!Array.isArray(container)) this.#hasDoubt ||= keysOf(container).length > 0;
   }
 

@@ -9,6 +9,7 @@ export interface Change {
   /** The keys that lead from the root to the container. */
   readonly path: readonly unknown[];
   readonly deleted: readonly unknown[];
+  /** The index of an element is a number or a string. */
   readonly members: readonly Member[];
   /** The new length of an array, which makes `deleted` redundant. Otherwise 0. */
   readonly length: number;

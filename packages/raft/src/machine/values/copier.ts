@@ -5,7 +5,18 @@
  * have the same outcomes and error messages as in every release.
  */
 import { types } from "node:util";
-import { copyTree, hasOnlyElements, isObject, keysOf, kindOf, MAX_DEPTH, type Meter, setOwn, withLength } from "./values.js";
+import {
+  copyTree,
+  hasOnlyElements,
+  isObject,
+  isOwnInLoop,
+  keysOf,
+  kindOf,
+  MAX_DEPTH,
+  type Meter,
+  setOwn,
+  withLength,
+} from "./values.js";
 
 /** Beyond this many values, characters and bytes, the encoding might exceed the maximum length of a string. */
 const MAX_SIZE = 2 ** 23;
@@ -15,8 +26,9 @@ const BYTE_PROPERTIES = ["valueOf", "length", "buffer", "byteOffset", "byteLengt
 /** Takes part in copying the values of a command, which may contain drafts. It can check that they form a tree (drafts/stored-tree.ts). */
 export interface Inspector {
   readonly keysOf: typeof keysOf;
-  /** Called for each container. `keys` are those of an object. */
-  see?(container: object, keys?: readonly PropertyKey[]): void;
+  isView(object: object): boolean;
+  /** Called for each container. */
+  see?(container: object, isRecord?: boolean): void;
   /** Called if some containers were copied without being seen. */
   miss?(): void;
 }
@@ -59,7 +71,10 @@ export class Copier {
   #copyUsual(value: object, depth: number): object | null {
     const prototype = Reflect.getPrototypeOf(value);
     if (Array.isArray(value)) return prototype === Array.prototype ? this.#copyArray(value, depth) : null;
-    if (prototype === Object.prototype) return this.#fill({}, value, depth);
+    if (prototype === Object.prototype) {
+      const isOrdinary = this.#inspector?.isView(value) !== true && Object.getOwnPropertySymbols(value).length === 0;
+      return isOrdinary ? this.#copyRecord(value, depth) : this.#fill({}, value, depth);
+    }
     if (prototype === null) return this.#fill(Object.create(null) as object, value, depth);
     if (prototype !== Map.prototype && prototype !== Set.prototype) return this.#copyLeaf(value, prototype);
     this.#inspector?.see?.(value);
@@ -83,9 +98,23 @@ export class Copier {
     return copy;
   }
 
+  /** A spread is several times faster than adding the keys one by one. It makes even `__proto__` an own property. */
+  #copyRecord(object: object, depth: number): object {
+    this.#inspector?.see?.(object, true);
+    const copy: Record<string, unknown> = { ...object };
+    for (const key in copy) {
+      if (!isOwnInLoop(copy, key)) continue;
+      const member = copy[key];
+      this.copy(key, depth);
+      const copied = this.copy(member, depth);
+      if (isObject(copied)) copy[key] = copied;
+    }
+    return copy;
+  }
+
   #fill(copy: object, object: object, depth: number): object {
     const keys = (this.#inspector?.keysOf ?? keysOf)(object);
-    this.#inspector?.see?.(object, keys);
+    this.#inspector?.see?.(object, true);
     for (const key of keys)
       setOwn(copy, this.copy(key, depth) as PropertyKey, this.copy((object as Record<PropertyKey, unknown>)[key], depth));
     return copy;

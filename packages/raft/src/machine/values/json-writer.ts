@@ -8,6 +8,7 @@ import { type Change, NONE } from "./change.js";
 import { toJson } from "./codec.js";
 import { isPrimitive, isUsualLeaf } from "./copier.js";
 import { unguarded } from "./read-only.js";
+import type { Member } from "./round-trip.js";
 import { TooLarge } from "./size-meter.js";
 import { hasOnlyElements, isObject, isOwnInLoop, kindOf, MAX_DEPTH } from "./values.js";
 
@@ -82,7 +83,7 @@ export function writeChanges(changes: readonly Change[]): Uint8Array {
     const first = end;
     for (const member of members) {
       if (end > first) writeByte(COMMA);
-      writeArray(member[1] === undefined ? [member[0]] : member);
+      writeArray(memberInJson(member, length));
     }
     writeAscii('],"');
     write(length);
@@ -91,6 +92,12 @@ export function writeChanges(changes: readonly Change[]): Uint8Array {
   }
   writeByte(CLOSE_ARRAY);
   return written();
+}
+
+/** `length` is that of the change, which is above 0 for an array. Indexes are strings, and `undefined` is omitted. */
+export function memberInJson(member: Member, length: number): readonly unknown[] {
+  const key = length > 0 ? String(member[0]) : member[0];
+  return member[1] === undefined ? [key] : [key, member[1]];
 }
 
 function written(): Uint8Array {

@@ -206,11 +206,12 @@ function checkProperties(object: object, keys: readonly PropertyKey[], path: () 
   }
 }
 
-/** Whether `checkShape` accepts an object that has these enumerable keys. */
-export function hasOnlyFields(object: object, keys: readonly PropertyKey[]): boolean {
-  if (Object.getOwnPropertyNames(object).length !== keys.length) return false;
-  for (const key of keys)
-    if (typeof key === "symbol" || Reflect.getOwnPropertyDescriptor(object, key)?.writable === undefined) return false;
+/** Whether `checkShape` accepts an object that has no symbols as keys. */
+export function hasOnlyFields(object: object): boolean {
+  for (const name of Object.getOwnPropertyNames(object)) {
+    const descriptor = Reflect.getOwnPropertyDescriptor(object, name);
+    if (descriptor?.enumerable !== true || descriptor.writable === undefined) return false;
+  }
   return true;
 }
 

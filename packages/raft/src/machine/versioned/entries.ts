@@ -9,7 +9,7 @@ import { errorMessage } from "../../core/error-message.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Change, type Move, NONE } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
-import { writeChanges } from "../values/json-writer.js";
+import { memberInJson, writeChanges } from "../values/json-writer.js";
 import { COMMAND } from "../values/messages.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
 import type { StateTree } from "../values/state-tree.js";
@@ -219,7 +219,7 @@ export function encodeChanges(codec: MachineCodec, changes: readonly Change[], i
   if (changes.length === 0) return EMPTY;
   if (codec === defaultCodec) return writeChanges(changes);
   const list = changes.map(({ path, deleted, members, length, moves = [] }) => {
-    const fields = [path, deleted, members.map((member) => (member[1] === undefined ? [member[0]] : member)), String(length)];
+    const fields = [path, deleted, members.map((member) => memberInJson(member, length)), String(length)];
     return moves.length === 0 ? fields : [...fields, moves.join(" ")];
   });
   // A custom codec may treat a value differently here than in the container in which it was checked.

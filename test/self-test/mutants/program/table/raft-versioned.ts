@@ -347,7 +347,7 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "PT17",
       title: "a getter is stored as its current value",
-      find: "this.#hasDoubt ||= !hasOnlyFields(container, keys);",
+      find: "this.#hasDoubt ||= !hasOnlyFields(container);",
       replace: "void hasOnlyFields;",
     },
   ]),
