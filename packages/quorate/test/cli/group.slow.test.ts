@@ -1,6 +1,7 @@
 /** `quorate group list` and `quorate group show` on running hosts. */
 import { join } from "node:path";
 import { defineMachine, openRaftHost, openRaftNode } from "@quorate/raft";
+import type { Inspection, ListedGroup } from "@quorate/raft/internal";
 import { freePorts, GENEROUS_MS, Processes, present } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { quorate } from "../embedded/commands.js";
@@ -30,12 +31,14 @@ const bytes = () => ({
   restore() {},
 });
 
+type Output = Inspection & { readonly groups: readonly ListedGroup[] };
+
 async function setUp(...names: string[]) {
   const cwd = processes.folder();
   const ports = await freePorts(names.length);
   const cluster = names.map((name, at) => ({ name, address: `127.0.0.1:${ports[at]}` }));
   const run = (line: string) => quorate(line, { cwd, env: {} });
-  const json = async (line: string) => JSON.parse((await run(`${line} --json ${PATIENT}`)).slice(2));
+  const json = async (line: string) => JSON.parse((await run(`${line} --json ${PATIENT}`)).slice(2)) as Output;
   return { run, json, optionsOf: (id: string) => ({ id, cluster, directory: join(cwd, id), logger }) };
 }
 
@@ -57,7 +60,7 @@ test("groups are listed and shown through any host, within a limit, and as harml
 
   const [onA, onB] = [await json("group show org/acme --data a"), await json("group show org/acme --data b")];
   expect(onA).toEqual(onB);
-  expect(onA).toMatchObject({ kind: "org", voters: groups[0].voters, leader: groups[0].voters[0] });
+  expect(onA).toMatchObject({ kind: "org", voters: groups[0]?.voters, leader: groups[0]?.voters?.[0] });
   expect(onA.machine).toMatchObject({
     state: { titles: [ODD], owners: { $: "Map", v: [[ODD, 1]] } },
     timers: [{ id: 1, command: "escalate", args: [ODD] }],

@@ -71,7 +71,11 @@ export function testHost(create: (wrappers: ApiWrappers) => RaftHost, owner: Own
   const host = create({
     node: (node) => testNode(node, owner),
     kind: (port) =>
-      driven(run, { ...port, route: (name) => testRoute(run, port.route(name)), onReplica: hooking(port.onReplica) }),
+      driven(run, {
+        ...port,
+        route: (name) => testRoute(run, port.route(name)),
+        onReplica: hooking((hook) => port.onReplica(hook)),
+      }),
   });
   const api = driven<RaftHost>(run, {
     ...host,

@@ -27,9 +27,9 @@ const org = defineMachine({
 });
 const user = defineMachine({
   version: 1,
-  initial: { inbox: {} as Record<string, string> },
-  commands: { deliver: (state, key: string, ticket: string) => void Object.assign(state.inbox, { [key]: ticket }) },
-  queries: { inbox: (state) => Object.values(state.inbox) },
+  initial: { inbox: new Map<string, string>() },
+  commands: { deliver: (state, key: string, ticket: string) => void state.inbox.set(key, ticket) },
+  queries: { inbox: (state) => [...state.inbox.values()] },
 });
 const OPTIONS = { objects: { org, user }, placement: { replicas: 3 } };
 
