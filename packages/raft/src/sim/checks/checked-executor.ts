@@ -3,7 +3,7 @@
  * to the entry that has the command's slot, and runs the machine's code with simulated clocks and randomness.
  *
  * It checks Exactly once (docs/internals/invariants.md): a leader does not run a command that its state already contains, or that
- * its pipeline has already run. It also checks that a leader's last view through its pipeline equals its state once that has drained.
+ * its pipeline has already run. It also checks True view: once the pipeline has drained, the state equals the leader's last view.
  */
 import { type Batch, type Executor, executorOf, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
 import { countSlots, Slots } from "../../runtime/api/slots.js";
