@@ -75,7 +75,7 @@ export class RandomObjects {
   /** The keyed commands, any of which may be repeated at any time. */
   readonly #keyed: (readonly [kind: Kind, name: string, item: string])[] = [];
   #items = 0;
-  #failure: unknown = null;
+  #failure: Error | null = null;
 
   constructor(seed: number) {
     const deployed = new Set<string>();
@@ -210,7 +210,7 @@ export class RandomObjects {
     const objects = this.#hostOn(host)?.objects[kind];
     if (objects === undefined || this.#world.at(host).clock.isPaused) return;
     client(objects).catch((error: unknown) => {
-      if (!(error instanceof RaftError)) this.#failure ??= error;
+      if (!(error instanceof RaftError)) this.#failure ??= error as Error;
     });
   }
 
