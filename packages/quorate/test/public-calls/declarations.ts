@@ -57,7 +57,7 @@ const KEYWORDS: Record<string, Kind> = {
 };
 const INTERNAL_FIELD = /^ *\/\/ @internal.*\n(?: *\/\/.*\n)* *readonly \w+\??: (?:\{[^}]*\}|[^;\n]*);\n/gm;
 /** These parameters take objects that the library has returned, which are not options. */
-const INSTANCES = new Set(["node", "target", "from", "to", "result"]);
+const INSTANCES = new Set(["node", "host", "target", "from", "to", "result"]);
 const PAGES = ["raft", "quorate", "raft-testing", "quorate-testing", "raft-check", "raft-sim", "raft-runtime", "raft-core"];
 const DECLARATIONS = new Map(PAGES.map((page) => [page, declarationsIn(page)]));
 
