@@ -26,7 +26,7 @@ class Notes extends Ledger {
     return super.apply(entries);
   }
   override snapshot(): Iterable<Uint8Array> {
-    return [Uint8Array.of(1, ...this.text), ...Array.from(super.snapshot(), (chunk) => Uint8Array.of(0, ...chunk))];
+    return [Uint8Array.of(1, ...this.text), ...Array.from(super.snapshot(), (chunk) => Buffer.concat([Uint8Array.of(0), chunk]))];
   }
   override restore(chunk: Uint8Array): void {
     if (chunk[0] === 1) this.text = chunk.slice(1);
@@ -181,6 +181,44 @@ describe("purge", () => {
     world.restart("c");
     expect(world.values("c", "g")).toEqual([1, 2]);
     expect(world.holding(SECRET)).toEqual([]);
+  });
+
+  /** Host c is receiving a snapshot, which takes it about four seconds. Returns the indexes of the snapshots that were sent. */
+  function transferring(isOnDisk: boolean): { readonly world: World; readonly sent: Index[] } {
+    const world = new World({ ...DEFAULT_LOG, snapshotBytesPerSecond: 65_536 }, "abc", isOnDisk);
+    world.create("a", "g");
+    world.values("c", "g");
+    world.kill("c");
+    world.note("g", 1, "");
+    const sent: Index[] = [];
+    for (const name of "ab") {
+      const node = world.node(name, "g");
+      world.values(name, "g");
+      for (const value of upTo(16_000)) node.running?.runner.machine.commands.set(-value, 0);
+      world.listen(node, (event) => void (event.type === "snapshotSending" && sent.push(event.lastIncludedIndex)));
+    }
+    world.purge();
+    world.restart("c");
+    world.until("the transfer", () => world.at("c").virtualDisk.paths.some((path) => /^groups.*receiving/.test(path)));
+    sent.length = 0;
+    world.note("g", 2, SECRET);
+    world.note("g", 3, "withdrawn");
+    return { world, sent };
+  }
+
+  test.each([false, true])("does not make a snapshot transfer start over (on disk: %s)", (isOnDisk) => {
+    const { world, sent } = transferring(isOnDisk);
+    world.purge();
+    expect([world.values("c", "g").slice(-2), sent]).toEqual([[2, 3], []]);
+    expect(world.holding(SECRET, "ab")).toEqual([]);
+  });
+
+  test.each([false, true])("is not held up by a transfer to a host that has died (on disk: %s)", (isOnDisk) => {
+    const { world } = transferring(isOnDisk);
+    world.kill("c");
+    world.run(11_000);
+    expect(found(world.purge()).filter((line) => line.includes(" replica "))).toEqual([]);
+    expect(world.holding(SECRET, "ab")).toEqual([]);
   });
 
   test("names a failed replica and quarantined files, keeps them, and purges the rest", () => {

@@ -26,6 +26,13 @@ export const PURGE: readonly Mutant[] = [
       replace: "return drop(position.index);",
       caughtBy: by("an on-disk state machine"),
     },
+    {
+      id: "PU13",
+      title: "a purge drops the entries that follow a snapshot in transfer",
+      find: 'isSending ? done("blocked") : drop(0)',
+      replace: "drop(0)",
+      caughtBy: by("a snapshot transfer start over"),
+    },
   ]),
   ...bugsIn(`${RUNTIME}/log/spare-segment.ts`, by("waits to be recycled"), [
     {

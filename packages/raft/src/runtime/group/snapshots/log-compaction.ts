@@ -4,6 +4,7 @@
  * would, the newest snapshot is therefore first stored twice.
  */
 import { InvariantViolation, invariant } from "../../../core/invariants.js";
+import type { Progress } from "../../../core/replication/progress.js";
 import type { Index, LogPosition, Micros } from "../../../core/types.js";
 import { Throttle } from "../../throttle.js";
 import { compactionPointForFollowers, logFootprint } from "./follower-retention.js";
@@ -132,22 +133,37 @@ export class LogCompaction {
   purge(position: LogPosition, done: (outcome: "advanced" | "blocked" | "failed") => void): void {
     const work = this.#work;
     const { group, raft, runner, files } = this.#parts;
-    const { isMigrating, isSyncing, isSending } = work.observe();
+    const { isMigrating, isSyncing } = work.observe();
     const drop = (synced: Index): void => this.#dropThrough(position, synced, done);
     // A repair may still need the entries that this member has.
     if (raft.recovering !== null) return done("blocked");
+    // The file that is being sent stays anyway. Without the entries that follow it, the follower would have to start over.
+    const isSending = this.#responsiveFollowers.some(
+      ({ snapshot }) => snapshot !== null && snapshot.waiting !== "refused" && snapshot.lastIncludedIndex < position.index,
+    );
     if (runner.durable !== null) {
       if (isSyncing || isSending || work.isWriting() || runner.isBusy || runner.isRestoring) return done("blocked");
       return work.sync(() => drop(position.index)) ? undefined : done("failed");
     }
     const older = files.positions.at(-2)?.index ?? 0;
-    if (Math.min(older, raft.snapshot.lastIncludedIndex) >= position.index) return drop(0);
+    if (Math.min(older, raft.snapshot.lastIncludedIndex) >= position.index) return isSending ? done("blocked") : drop(0);
     const throttle = new Throttle(
       group.clock,
       PAUSE_FACTOR,
       () => work.isStopped || work.observe().snapshotBytes < THROTTLED_BYTES,
     );
     if (isMigrating || !this.trim((hasFailed) => done(hasFailed ? "failed" : "advanced"), throttle)) done("blocked");
+  }
+
+  /** How many of the entries up to `index` the responsive followers lack, in total. */
+  followersLack(index: Index): number {
+    return this.#responsiveFollowers.reduce((sum, { matchIndex }) => sum + Math.max(0, index - matchIndex), 0);
+  }
+
+  get #responsiveFollowers(): readonly Readonly<Progress>[] {
+    const { group, raft } = this.#parts;
+    const activeSince = group.clock.now() - MAX_AWAY_TIMEOUTS * group.options.electionTimeoutMs * 1000;
+    return [...raft.progress.values()].filter(({ lastContact }) => lastContact >= activeSince);
   }
 
   #dropThrough(position: LogPosition, synced: Index, done: (outcome: "advanced" | "blocked") => void): void {
@@ -201,9 +217,7 @@ export class LogCompaction {
    */
   #prune(done: (oldestKept: LogPosition | null) => void, synced = 0): void {
     const { group, raft, files } = this.#parts;
-    const activeSince = group.clock.now() - MAX_AWAY_TIMEOUTS * group.options.electionTimeoutMs * 1000;
-    const alive = [...raft.progress.values()].filter(({ lastContact }) => lastContact >= activeSince);
-    const needed = [raft.snapshot, ...alive.flatMap(({ snapshot }) => snapshot ?? [])].map(positionOf);
+    const needed = [raft.snapshot, ...this.#responsiveFollowers.flatMap(({ snapshot }) => snapshot ?? [])].map(positionOf);
     files.prune(
       (error, oldestKept) => {
         if (this.#work.isStopped) return;

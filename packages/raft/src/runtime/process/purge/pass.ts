@@ -6,7 +6,7 @@
  * 3. A host waits briefly for the groups that are starting, or whose data is about to be deleted.
  * 4. The log seals its segment.
  * 5. A few replicas at a time store their state twice, so that repair still has two snapshots. They then delete their older snapshots,
- *    and drop the entries before the new ones, even those that a lagging follower needs.
+ *    and drop the entries before the new ones, even those that a follower needs, unless it is catching up.
  * 6. The log moves what is left in the sealed segments to its end, and deletes them, including one that it has kept for recycling.
  * 7. A host empties its removal marker, which has the name of a removed group.
  *

@@ -1,5 +1,5 @@
 /** The steps of a pass (pass.ts) for one running replica. */
-import type { Micros } from "../../../core/types.js";
+import type { Index, Micros } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
 import { submitRead } from "../../group/requests.js";
@@ -67,12 +67,26 @@ export function* dropSuperseded(root: Group, node: Group): Task<string | null> {
     if (steps === MAX_STEPS) return "a new snapshot could not be written. See the member's warnings, and purge again";
     if (clock.now() > deadline)
       return "the replica is being repaired, migrated, backed up or copied to another member. Purge again when that has finished";
+    yield* awaitFollowers(root, running, position.index);
+    if (snapshots.isStopped) return STOPPED;
     const outcome = yield* step(root, running, (done) => snapshots.compaction.purge(position, done));
     if (outcome !== "blocked") steps += 1;
     if (outcome !== "blocked" || snapshots.isWriting()) deadline = clock.now() + patience;
     if (outcome !== "advanced") yield* pause(root);
   }
   return null;
+}
+
+/** A follower that lacks a dropped entry needs the whole state, so the leader waits for as long as its followers gain on `index`. */
+function* awaitFollowers(root: Group, { snapshots }: StartedGroup<StateMachine>, index: Index): Task<void> {
+  let least = Number.POSITIVE_INFINITY;
+  let deadline: Micros = 0;
+  while (!snapshots.isStopped) {
+    const lacking = snapshots.compaction.followersLack(index);
+    if (lacking < least) [least, deadline] = [lacking, root.clock.now() + root.options.electionTimeoutMs * 1000];
+    if (lacking === 0 || root.clock.now() > deadline) return;
+    yield* pause(root);
+  }
 }
 
 function* hasSpace({ runner, snapshots }: StartedGroup<StateMachine>): Task<boolean> {
