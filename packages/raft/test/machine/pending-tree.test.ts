@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import { plainCopy } from "../../src/index.js";
 import { callWithDrafts } from "../../src/machine/drafts/call.js";
-import { PendingTree } from "../../src/machine/drafts/pending-tree.js";
+import { Elements, PendingTree } from "../../src/machine/drafts/pending-tree.js";
 import { LONG_ARRAY } from "../../src/machine/values/arrays.js";
 import { BinaryReader, BinaryWriter } from "../../src/machine/values/binary.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
@@ -102,7 +102,7 @@ test.each(SEEDS)("seed %i", (seed) => {
   for (let step = 0; step < 250; step += 1) {
     const program = random.below(2 ** 31);
     const options = { codec: defaultCodec, purpose: "command", pending: pending.changes, mayMove: true } as const;
-    const outcome = callWithDrafts(pending.rootFor(tree.draftBase), options, (state) => run(state as Container, program));
+    const outcome = callWithDrafts(tree.draftBase, options, (state) => run(state as Container, program));
     expect(outcome.ok ? outcome.result : outcome.error, `step ${step}`).toBe(run(model, program));
     const changes = outcome.drafts.changes();
     const writer = new BinaryWriter();
@@ -122,4 +122,14 @@ test.each(SEEDS)("seed %i", (seed) => {
   while (entries.length > 1) applyOne();
   expect(plainCopy(tree.root)).toEqual(model);
   expect(text(tree.root)).toBe(text(model));
+});
+
+test("a move does not copy an element that has unapplied changes, because it can be very large", () => {
+  const shards = [new Map([["a", 1]]), new Map([["b", 1]])];
+  const pending = new PendingTree();
+  const reverse = [[0, 1, 1] as const, [1, 0, 1] as const];
+  pending.stage(shards, { path: ["0"], deleted: [], members: [["a", 2]], length: 0 });
+  pending.stage(shards, { path: [], deleted: [], members: [], length: 2, moves: reverse });
+  expect(new Elements(shards, pending.changes).at(1)).toBe(shards[0]);
+  expect(pending.changes?.inside(1)?.find("a")?.value).toBe(2);
 });

@@ -20,7 +20,7 @@ interface Clock {
 
 /** What has happened to one key of a container. The key of an element is its index plus the array's offset. */
 class PendingMember {
-  readonly key: unknown;
+  key: unknown;
   next: PendingMember | null = null;
   /** ABSENT if the key was deleted. */
   value: unknown = ABSENT;
@@ -28,10 +28,27 @@ class PendingMember {
   /** When the key was deleted or appended. */
   movedAt = 0;
   inside: Pending | null = null;
+  /** An element's key before each entry that moves it together with the changes inside it. */
+  origins: { readonly tick: number; readonly key: number }[] | null = null;
 
   constructor(key: unknown) {
     this.key = key;
   }
+
+  /** The key of such an element in the stored array, until its moves are applied. */
+  originAfter(applied: number): number | undefined {
+    const { origins } = this;
+    if (origins === null) return undefined;
+    while (origins[0] !== undefined && origins[0].tick <= applied) origins.shift();
+    return origins[0]?.key;
+  }
+}
+
+/** The elements after a move, and the array's offset at that time. */
+interface Moved {
+  readonly tick: number;
+  readonly offset: number;
+  readonly elements: readonly unknown[];
 }
 
 /** The changes to one container and those inside it. Appended keys are listed in their order. */
@@ -48,6 +65,7 @@ export class Pending extends KeyedList<PendingMember> {
   readonly #createdAt: number;
   /** The offset before each entry that shifts. */
   #shifts: { readonly tick: number; readonly offset: number }[] | null = null;
+  #moved: Moved | null = null;
 
   constructor(clock: Clock, tick: number) {
     super();
@@ -64,6 +82,11 @@ export class Pending extends KeyedList<PendingMember> {
     return this.reorderedAt > this.clock.applied;
   }
 
+  /** The latest move other than a shift, until it is applied. */
+  get moved(): Moved | null {
+    return this.#moved !== null && this.#moved.tick > this.clock.applied ? this.#moved : null;
+  }
+
   /** The changes inside a member. */
   inside(key: unknown): Pending | null {
     const inside = this.find(key)?.inside ?? null;
@@ -76,6 +99,38 @@ export class Pending extends KeyedList<PendingMember> {
     this.offset += count;
   }
 
+  /**
+   * Lists the elements in their new order. Applying earlier entries changes or replaces the elements that they touch, and those can be
+   * too large to copy. They therefore keep their changes, and are looked up in the stored array each time.
+   */
+  move(stored: readonly unknown[], change: Change, tick: number): void {
+    const { offset, moved } = this;
+    const { applied } = this.clock;
+    const elements = new Elements(stored, this).list();
+    for (let member = this.first; member !== null; member = member.next) {
+      const key = member.key as number;
+      if (key < offset || key >= offset + elements.length || (member.inside?.changedAt ?? 0) <= applied) continue;
+      // The stored array may lack the element until the previous move is applied.
+      if (moved !== null && member.setAt <= applied && member.originAfter(applied) === undefined) {
+        member.value = elements[key - offset];
+        member.setAt = moved.tick;
+      }
+      member.origins ??= [];
+      if (member.origins.at(-1)?.tick !== tick) member.origins.push({ tick, key });
+      elements[key - offset] = member;
+    }
+    rearrange(elements, change);
+    for (const member of change.members) elements[Number(member[0])] = member[1];
+    this.retain(() => false);
+    for (let index = 0; index < elements.length; index += 1) {
+      const member = elements[index];
+      if (!(member instanceof PendingMember)) continue;
+      member.key = index + offset;
+      this.add(member);
+    }
+    this.#moved = { tick, offset, elements };
+  }
+
   /** How many of the shifted elements the stored array still has. */
   unappliedShift(): number {
     const shifts = this.#shifts;
@@ -86,6 +141,7 @@ export class Pending extends KeyedList<PendingMember> {
 
   sweep(): void {
     const { applied } = this.clock;
+    this.#moved = this.moved;
     if (this.#createdAt <= applied) this.retain((member) => sweep(member, applied));
   }
 }
@@ -95,22 +151,16 @@ function sweep(member: PendingMember, applied: number): boolean {
   if (member.setAt <= applied) member.value = ABSENT;
   if (member.inside !== null && member.inside.changedAt > applied) member.inside.sweep();
   else member.inside = null;
-  return member.setAt > applied || member.inside !== null;
+  return member.setAt > applied || member.inside !== null || member.originAfter(applied) !== undefined;
 }
 
 export class PendingTree implements Clock {
   applied = 0;
   /** The tick of the entry that is being filled. */
   tick = 1;
-  /** Holds the root, which a move can replace like any other array. */
   readonly #top = new PendingMember(null);
 
-  /** What to read instead of the applied root. */
-  rootFor(applied: object): object {
-    return this.#top.setAt > this.applied ? (this.#top.value as object) : applied;
-  }
-
-  /** The changes inside that root. */
+  /** The changes inside the root. */
   get changes(): Pending | null {
     const { inside } = this.#top;
     return inside !== null && inside.changedAt > this.applied ? inside : null;
@@ -119,15 +169,14 @@ export class PendingTree implements Clock {
   /** Makes a change visible. Like `StateTree.apply`, it follows the path through the earlier changes. */
   stage(root: object, change: Change): void {
     const { path } = change;
-    let parent: Pending | null = null;
     let holder = this.#top;
-    let container: unknown = this.rootFor(root);
+    let container: unknown = root;
     for (let depth = 0; depth < path.length; depth += 1) {
-      parent = this.#enter(holder);
+      const parent = this.#enter(holder);
       const key = Array.isArray(container) ? Number(path[depth]) + parent.offset : path[depth];
       holder = parent.find(key) ?? parent.add(new PendingMember(key));
       if (holder.setAt > this.applied) container = holder.value;
-      else if (Array.isArray(container)) container = container[Number(path[depth]) + parent.unappliedShift() + headOf(container)];
+      else if (Array.isArray(container)) container = new Elements(container, parent).at(Number(path[depth]));
       else container = container instanceof Map ? container.get(key) : (container as Record<string, unknown>)[key as string];
       if (!isObject(container)) invariant(false, "an unapplied change has a container", `at a depth of ${path.length}`);
       container = unguarded(container);
@@ -136,16 +185,11 @@ export class PendingTree implements Clock {
     pending.editedAt = this.tick;
     if (!Array.isArray(container)) return this.#edit(pending, container as object, change);
     const shift = shiftOf(change);
+    const isMove = shift === 0 && (change.moves?.length ?? 0) > 0;
     if (shift > 0) pending.shift(shift, this.tick);
-    else if ((change.moves?.length ?? 0) > 0) {
-      // Applying earlier entries changes or replaces the elements that they touch, so the list has copies of those.
-      const list = viewOf(container, pending) as unknown[];
-      rearrange(list, change);
-      for (const member of change.members) list[Number(member[0])] = member[1];
-      if (parent !== null) parent.editedAt = this.tick;
-      return this.#set(holder, list);
-    }
+    if (isMove) pending.move(container, change, this.tick);
     pending.size = change.length;
+    if (isMove) return;
     for (const member of change.members) {
       const key = Number(member[0]) + pending.offset;
       this.#set(pending.find(key) ?? pending.add(new PendingMember(key)), member[1]);
@@ -242,12 +286,26 @@ export class Elements {
   at(index: number): unknown {
     if (index < 0 || index >= this.length) return undefined;
     const pending = this.#pending;
+    let position = index + this.#shift;
     if (pending !== null) {
-      const member = pending.find(index + pending.offset);
+      const key = index + pending.offset;
+      const member = pending.find(key);
       if (member !== undefined && member.setAt > pending.clock.applied) return member.value;
+      const { moved } = pending;
+      if (moved !== null) {
+        const origin = member?.originAfter(pending.clock.applied);
+        if (origin === undefined) return moved.elements[key - moved.offset];
+        position += origin - key;
+      }
     }
     if (this.#array.length !== this.#storedLength) [this.#head, this.#storedLength] = [headOf(this.#array), this.#array.length];
-    return this.#array[index + this.#shift + this.#head];
+    return this.#array[position + this.#head];
+  }
+
+  list(): unknown[] {
+    const list = withLength(this.length);
+    for (let index = 0; index < list.length; index += 1) list[index] = this.at(index);
+    return list;
   }
 }
 
@@ -256,9 +314,7 @@ export function viewOf(stored: unknown, pending: Pending | null): unknown {
   if (pending === null) return stored;
   const kind = kindOfContainer(stored as object);
   if (kind === "array") {
-    const elements = new Elements(stored as unknown[], pending);
-    const list = withLength(elements.length);
-    for (let index = 0; index < list.length; index += 1) list[index] = elements.at(index);
+    const list = new Elements(stored as unknown[], pending).list();
     for (let member = pending.first; member !== null; member = member.next) {
       const index = (member.key as number) - pending.offset;
       if (index >= 0 && index < list.length) list[index] = viewOf(list[index], pending.inside(member.key));

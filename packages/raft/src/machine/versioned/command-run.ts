@@ -137,7 +137,7 @@ export class CommandRunner {
       meter: this.#newMeter(),
     } as const;
     let scope!: Scope;
-    const outcome = callWithDrafts(pending.rootFor(tree.draftBase), options, (state) => {
+    const outcome = callWithDrafts(tree.draftBase, options, (state) => {
       if (fills) definition.initialKeys.fill(state);
       scope = staged.scope(before);
       return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch, this.#newMeter());

@@ -73,7 +73,7 @@ export class Pipeline {
   /** The state after the staged commands. It shares containers with the applied state, and copies those that differ. */
   view(): object {
     this.catchUp();
-    return viewOf(this.pending.rootFor(this.#applied.tree.draftBase), this.pending.changes) as object;
+    return viewOf(this.#applied.tree.draftBase, this.pending.changes) as object;
   }
 
   /**

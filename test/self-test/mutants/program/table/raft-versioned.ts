@@ -249,7 +249,7 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "PT01",
       title: "a command does not see the array moves of an earlier one",
-      find: "rearrange(list, change);",
+      find: "rearrange(elements, change);",
       replace: "void rearrange;",
     },
     {
@@ -272,9 +272,9 @@ export const VERSIONED: readonly Mutant[] = [
     },
     {
       id: "PT05",
-      title: "a change's path through a long array ignores its head",
-      find: " + parent.unappliedShift() + headOf(container)",
-      replace: " + parent.unappliedShift()",
+      title: "an element that moves twice is looked up before its first move is applied",
+      find: "member.setAt = moved.tick;",
+      replace: "",
     },
     {
       id: "PT06",
@@ -297,8 +297,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "PT09",
       title: "an element that moves loses the changes inside it",
-      find: "list[index] = viewOf(list[index], pending.inside(member.key));",
-      replace: "list[index] = viewOf(list[index], null);",
+      find: "elements[key - offset] = member;",
+      replace: "",
     },
     {
       id: "PT10",
@@ -309,13 +309,13 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "PT11",
       title: "a sweep frees changes that are not applied",
-      find: "return member.setAt > applied || member.inside !== null;",
-      replace: "return member.setAt > applied;",
+      find: "return member.setAt > applied || member.inside !== null ||",
+      replace: "return member.setAt > applied ||",
     },
     {
       id: "PT12",
-      title: "the container of a rearranged array does not count as changed",
-      find: "if (parent !== null) parent.editedAt = this.tick;",
+      title: "an element that has moved is read at its new position in the applied array",
+      find: "position += origin - key;",
       replace: "",
     },
     {
