@@ -78,7 +78,7 @@ export function defineMachine<
   const table = new QueryTable({ commands, queries }, codec, timeLimit);
 
   const encode = (name: string, args: unknown[]): Uint8Array =>
-    bytesOf(checkCall(codec, name, args, queries.has(name) ? MAX_QUERY_BYTES : MAX_COMMAND_BYTES));
+    bytesOf(checkCall(codec, name, args, queries.has(name) ? MAX_QUERY_BYTES : MAX_COMMAND_BYTES)).slice();
   const methodOf: MethodOf =
     (target, name, callOptions, key) =>
     async (...args) => {

@@ -31,8 +31,7 @@ export async function callWithKey(
     const start = timing.now();
     let error: RaftError;
     try {
-      // A program's `propose` may transfer the buffer.
-      const { result } = await sendCall(target, message.slice(), attemptOptions);
+      const { result } = await sendCall(target, message, attemptOptions);
       const refusal = decodeRefusal(Buffer.compare(result, NOT_UNDERSTOOD) === 0 ? KEYS_UNSUPPORTED : result);
       if (refusal !== null) error = refusal;
       else if (doubt !== null && isFailure(result)) error = failedInDoubt(doubt, result);

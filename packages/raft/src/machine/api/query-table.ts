@@ -3,10 +3,18 @@ import { createHash } from "node:crypto";
 import { shown } from "../../runtime/api/given-options.js";
 import { MAX_QUERY_BYTES, type MachineInspection, type NamedCalls } from "../../runtime/api/named-calls.js";
 import type { Stopwatch, TimeLimit } from "../../runtime/api/time-limit.js";
+import type { Command } from "../../runtime/api/typed-call.js";
 import { storedBehind } from "../drafts/plain-copy.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { describeThrown, Rejection } from "../values/errors.js";
-import { encodeFailure, encodeRejection, encodeResult, encodeResultInPlace, splitCommand, splitKey } from "../values/messages.js";
+import {
+  encodeFailure,
+  encodeRejection,
+  encodeResult,
+  encodeResultInPlace,
+  nameOfCommand,
+  splitCommand,
+} from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
 import { type Handler, requireName } from "../versioned/definition.js";
@@ -39,8 +47,8 @@ export class QueryTable implements NamedCalls {
   }
 
   /** Bytes that name nothing are left to the state machine, which reports them in their result. */
-  missing(kind: "command" | "query", message: Uint8Array): string | null {
-    const name = splitCommand(splitKey(message)?.command ?? message)?.name;
+  missing(kind: "command" | "query", message: Command): string | null {
+    const name = nameOfCommand(message);
     const known = kind === "command" ? this.#functions.commands : this.#functions.queries;
     return name === undefined || known.has(name) ? null : `${kind} ${shown(name)}`;
   }

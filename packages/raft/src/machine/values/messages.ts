@@ -9,6 +9,8 @@
  */
 import { RaftError, type RaftErrorCode } from "../../runtime/api/errors.js";
 import { migrationFailed } from "../../runtime/api/executor.js";
+import type { Command } from "../../runtime/api/typed-call.js";
+import { PayloadArena } from "../../runtime/log/record.js";
 import type { MachineCodec } from "./codec.js";
 import type { Inspector } from "./copier.js";
 import { CommandError, Rejection } from "./errors.js";
@@ -29,15 +31,19 @@ const REFUSAL = 3;
 const MAX_FAILURE_LENGTH = 2000;
 
 const encoder = new TextEncoder();
+/** A buffer for each command would take longer to allocate than the command takes to encode. */
+const arena = new PayloadArena();
+let lastName = { text: "", bytes: new Uint8Array() };
 
 export function encodeCommand(codec: MachineCodec, name: string, args: readonly unknown[], meter?: Meter): Uint8Array {
   return commandOf(name, encodeChecked(codec, withoutOmitted(args), "arguments", meter));
 }
 
-/** The bytes have a buffer of their own, because a program's `propose` may transfer it. */
+/** The bytes share a buffer with other commands, so copy them before a program gets them, or before they are kept for long. */
 export function commandOf(name: string, body: Uint8Array): Uint8Array {
-  const nameBytes = Buffer.from(name);
-  const bytes = new Uint8Array(2 + nameBytes.length + body.length);
+  if (name !== lastName.text) lastName = { text: name, bytes: Buffer.from(name) };
+  const nameBytes = lastName.bytes;
+  const bytes = arena.allocate(2 + nameBytes.length + body.length);
   bytes[0] = COMMAND;
   bytes[1] = nameBytes.length;
   bytes.set(nameBytes, 2);
@@ -59,8 +65,8 @@ export interface KeyedCommand {
 
 export function withKey(key: string, command: Uint8Array): Uint8Array {
   const keyBytes = Buffer.from(key);
-  const bytes = new Uint8Array(3 + keyBytes.length + command.length);
-  bytes.set([KEYED, keyBytes.length, keyBytes.length >>> 8]);
+  const bytes = arena.allocate(3 + keyBytes.length + command.length);
+  [bytes[0], bytes[1], bytes[2]] = [KEYED, keyBytes.length, keyBytes.length >>> 8];
   bytes.set(keyBytes, 3);
   bytes.set(command, 3 + keyBytes.length);
   return bytes;
@@ -73,6 +79,11 @@ export function splitKey(bytes: Uint8Array): KeyedCommand | null {
   if (bytes[end] !== COMMAND) return null;
   // A TextDecoder would drop a leading byte order mark, and so confuse two keys.
   return { key: Buffer.from(bytes.buffer, bytes.byteOffset + 3, end - 3).toString(), command: bytes.subarray(end) };
+}
+
+/** Undefined for bytes that are not a command. */
+export function nameOfCommand(command: Command): string | undefined {
+  return command instanceof Uint8Array ? splitCommand(splitKey(command)?.command ?? command)?.name : command.name;
 }
 
 export function encodeResult(codec: MachineCodec, result: unknown, meter?: Meter, inspector?: Inspector): Uint8Array {

@@ -6,7 +6,14 @@ import { NO_LIMIT, type Overrun, type Stopwatch } from "../../runtime/api/time-l
 import type { Command } from "../../runtime/api/typed-call.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Change, NONE } from "../values/change.js";
-import { encodeFailure, encodeRefusal, KEYS_UNSUPPORTED, type KeyedCommand, splitCommand, splitKey } from "../values/messages.js";
+import {
+  encodeFailure,
+  encodeRefusal,
+  KEYS_UNSUPPORTED,
+  type KeyedCommand,
+  nameOfCommand,
+  splitKey,
+} from "../values/messages.js";
 import { InvalidValue } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
@@ -195,5 +202,5 @@ export class CommandBatch {
 }
 
 function nameOf(command: Command): string {
-  return command instanceof Uint8Array ? (splitCommand(splitKey(command)?.command ?? command)?.name ?? "") : command.name;
+  return nameOfCommand(command) ?? "";
 }

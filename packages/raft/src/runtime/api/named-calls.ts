@@ -5,6 +5,7 @@
 import { RaftError } from "./errors.js";
 import type { ReadOptions } from "./node.js";
 import type { Stopwatch } from "./time-limit.js";
+import type { Command } from "./typed-call.js";
 
 /** A symbol, because a byte-level state machine may have a property of any name. */
 export const NAMED_CALLS: unique symbol = Symbol.for("quorate.namedCalls");
@@ -15,7 +16,7 @@ export const MAX_QUERY_BYTES = 16 * 1024 * 1024;
 /** All instances of a definition share one. machine/api/query-table.ts implements it. */
 export interface NamedCalls {
   /** Describes the command or query that a message names, if the definition lacks it. Otherwise null. */
-  missing(kind: "command" | "query", message: Uint8Array): string | null;
+  missing(kind: "command" | "query", message: Command): string | null;
   timeLimitOf(message: Uint8Array): NonNullable<ReadOptions["timeLimit"]>;
   /** A command to commit before the first query, if the machine still has its own initial state instead of the logged one. */
   barrierOf(machine: object): Uint8Array | null;
@@ -49,7 +50,7 @@ export function namedCallsOf(machine: object): NamedCalls | undefined {
 }
 
 /** The error for a command or query that a member's code lacks, or null. A byte-level state machine accepts any command. */
-export function missingCode(calls: NamedCalls | undefined, kind: "command" | "query", message: Uint8Array): RaftError | null {
+export function missingCode(calls: NamedCalls | undefined, kind: "command" | "query", message: Command): RaftError | null {
   const missing = calls === undefined ? (kind === "query" ? "named queries" : null) : calls.missing(kind, message);
   if (missing === null) return null;
   const text = `this member's state machine has no ${missing}: deploy code that defines it`;

@@ -52,7 +52,8 @@ export function sendCall<Options>(
   options: Options,
 ): ReturnType<Call<Options>> {
   const call = CALLS.get(target.propose)?.call as Call<Options> | undefined;
-  return call === undefined ? target.propose(bytesOf(command), options) : call(command, options);
+  // A program's `propose` may transfer the buffer.
+  return call === undefined ? target.propose(bytesOf(command).slice(), options) : call(command, options);
 }
 
 /** The clock of a node or route, for the pauses between attempts. Undefined for a wrapper. */

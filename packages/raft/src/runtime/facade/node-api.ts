@@ -26,13 +26,14 @@ import type {
 import { optionsOf } from "../api/node-call-options.js";
 import type { PurgeResult } from "../api/purge.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { bytesOf, type Command, MAX_EXPANSION, withCalls } from "../api/typed-call.js";
+import { bytesOf, type Command, withCalls } from "../api/typed-call.js";
 import type { Group } from "../group/group.js";
 import type { BackupSource } from "../group/online-backup.js";
 import { NO_REPLICA, unexplained } from "../group/outcomes.js";
 import type { SettleProposal } from "../group/proposals/proposal.js";
 import {
   acceptProposal,
+  asProposed,
   type Query,
   refuseProposal,
   type SubmitChange,
@@ -78,13 +79,6 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     return promised(node, signal, (settle) => relayCommand(node, session, command, timeoutMs, caller, settle));
   }
 
-  /** Only a leader can run a call that is not encoded, and the encoding of a large one might exceed `maxEntryBytes`. */
-  function call(command: Command, options: ProposeOptions): Promise<ProposeResult> {
-    const isLeader = node.running?.raft.role === "leader" && node.running.execution !== null;
-    const isSmall = command.length * MAX_EXPANSION <= node.options.maxEntryBytes;
-    return submit(isLeader && isSmall ? command : bytesOf(command), options, false);
-  }
-
   function submit(command: Command, options: ProposeOptions, revealsIndex: boolean): Promise<ProposeResult> {
     const { signal, caller = "", timeoutMs, onlyInTerm = 0 } = options;
     if (signal !== undefined)
@@ -119,7 +113,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
   }
 
   const api: RaftNode<Machine> = {
-    propose: withCalls(rejecting(propose), call, node.clock),
+    propose: withCalls(rejecting(propose), (command, options) => submit(asProposed(node, command), options, false), node.clock),
     openSession: rejecting(openSession),
     // A read takes about a microsecond, so the argument array of `rejecting` would be measurable.
     read(query, options) {

@@ -3,7 +3,7 @@ import { invalid } from "../api/given-options.js";
 import type { ProposeOptions, ProposeResult } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { bytesOf, withCalls } from "../api/typed-call.js";
+import { type Command, withCalls } from "../api/typed-call.js";
 import type { GroupHost } from "../host/group-host.js";
 import type { GroupRecord } from "../host/lifecycle/group-files.js";
 import type { CallRequest } from "../host/routing/call.js";
@@ -68,7 +68,7 @@ export function createRoute<Machine extends StateMachine>(
   const { routing, root } = host;
 
   // A command runs no user code here, and only schedules work, so it need not be detached from its caller's async context.
-  function submit(hidesIndex: boolean, message: Uint8Array, options: RouteOptions): Promise<ProposeResult> {
+  function submit(hidesIndex: boolean, message: Command, options: RouteOptions): Promise<ProposeResult> {
     const { caller = "", timeoutMs, signal } = options;
     return promisedInPlace<ProposeResult>(signal, (settle) => {
       const call = routing.submit({ name, kind, operation: "command", hidesIndex, message, caller, timeoutMs }, settle);
@@ -81,7 +81,7 @@ export function createRoute<Machine extends StateMachine>(
     rejecting((command, options) =>
       submit(false, command instanceof Uint8Array ? new Uint8Array(command) : command, routeOptionsOf("a route's call", options)),
     ),
-    (command, options) => submit(true, bytesOf(command), options),
+    (command, options) => submit(true, command, options),
     root.clock,
   );
 

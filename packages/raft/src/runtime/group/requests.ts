@@ -15,7 +15,7 @@ import { checkAddress, checkName } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Stopwatch } from "../api/time-limit.js";
-import { type Command, TypedCall } from "../api/typed-call.js";
+import { bytesOf, type Command, MAX_EXPANSION, TypedCall } from "../api/typed-call.js";
 import { memberName } from "../member-id.js";
 import type { GroupContext } from "./context.js";
 import { type PendingTransfer, type Transfers, transferRefused } from "./leadership/transfers.js";
@@ -70,6 +70,12 @@ export function submitProposal(
   if (refusal !== null) return settleNow(settle, refusal);
   const proposal = acceptProposal(node, { command, timeoutMs, settle, caller, onlyInTerm, revealsIndex });
   return (code) => node.proposals.abandon(proposal, code);
+}
+
+/** Only a leader can run a call that is not encoded, and the encoding of a large one might exceed `maxEntryBytes`. */
+export function asProposed({ running, options }: RequestTarget, command: Command): Command {
+  const isLeader = running?.raft.role === "leader" && running.execution !== null;
+  return isLeader && command.length * MAX_EXPANSION <= options.maxEntryBytes ? command : bytesOf(command);
 }
 
 /** The reason to refuse a command, or null if it can be accepted. */

@@ -21,7 +21,7 @@ export function retryUntilKnown(
   revealsIndex = true,
 ): GiveUp {
   // Encode the request once and resend the same bytes, so that the session table treats every copy identically.
-  const request = encodeSessionRequest(asked);
+  const request = encodeSessionRequest(asked, node.proposals.room);
   const call = { start: node.clock.now(), timeout: micros(timeoutMs) };
   const expiresAt = call.start + call.timeout;
   const caller = callerOf(asked);

@@ -10,6 +10,7 @@ import { RaftError, type RaftErrorCode } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { ErrorReason } from "../../api/structured-error.js";
+import { bytesOf, type Command } from "../../api/typed-call.js";
 import {
   type GiveUp,
   groupRemoved,
@@ -69,7 +70,7 @@ export interface CallRequest {
   readonly kind?: string | undefined;
   readonly operation: RoutedRequest["operation"];
   readonly hidesIndex?: boolean;
-  readonly message: Uint8Array;
+  readonly message: Command;
   readonly caller: string;
   readonly timeoutMs: number | undefined;
   /** True for every query of a watch. */
@@ -140,7 +141,7 @@ export class Call implements AttemptOwner {
     this.#tried = NOBODY;
     this.#located = null;
     let isOver = false;
-    const giveUp = findObject(object, operation === "command" ? message : null, this.#expiresAt, (error, found) => {
+    const giveUp = findObject(object, operation === "command" ? bytesOf(message) : null, this.#expiresAt, (error, found) => {
       isOver = true;
       this.#abandonLookup = null;
       if (this.#isSettled) return;
@@ -234,10 +235,16 @@ export class Call implements AttemptOwner {
     if (this.#kind !== "command" || !isLocal) this.#startDeadline();
     if (this.#kind !== "command") this.#limitPatience(host, left);
     if (isLocal) return this.#serveLocally(host, request, now, left);
-    this.#remote = this.#parts.attempts.send(this, host, request, now, left - Math.min(REPLY_MICROS, Math.floor(left / 10)));
+    this.#remote = this.#parts.attempts.send(
+      this,
+      host,
+      { ...request, message: bytesOf(message) },
+      now,
+      left - Math.min(REPLY_MICROS, Math.floor(left / 10)),
+    );
   }
 
-  #serveLocally(own: MemberId, request: RoutedRequest, now: Micros, timeout: Micros): void {
+  #serveLocally(own: MemberId, request: Serving["request"], now: Micros, timeout: Micros): void {
     const serving = createServing(request, now, timeout, (error, result) => {
       if (this.#local !== serving) return;
       this.#local = null;

@@ -8,10 +8,11 @@ import { RaftError } from "../../api/errors.js";
 import { missingCode, type NamedCalls, namedCallsOf } from "../../api/named-calls.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { Stopwatch } from "../../api/time-limit.js";
+import { bytesOf, type Command } from "../../api/typed-call.js";
 import type { Group } from "../../group/group.js";
 import { groupRemoved, notExecuted, unexplained } from "../../group/outcomes.js";
 import type { Proposal, SettleProposal } from "../../group/proposals/proposal.js";
-import { acceptProposal, refuseProposal, submitQuery } from "../../group/requests.js";
+import { acceptProposal, asProposed, refuseProposal, submitQuery } from "../../group/requests.js";
 import type { RoutedRequest } from "../../wire/routed-notes.js";
 import { electionTimeouts, type HostView, isRemoved, listOf } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
@@ -23,7 +24,8 @@ export type Reply = (error: RaftError | null, result: ProposeResult | null) => v
 
 /** A request in progress. */
 export interface Serving {
-  readonly request: RoutedRequest;
+  /** A command of this host may not be encoded yet. */
+  readonly request: Omit<RoutedRequest, "message"> & { readonly message: Command };
   readonly expiresAt: Micros;
   readonly reply: Reply;
   /** The last tick at which its replica was healthy. */
@@ -35,7 +37,7 @@ export interface Serving {
   abandonRead: (() => void) | null;
 }
 
-export function createServing(request: RoutedRequest, now: Micros, timeout: Micros, reply: Reply): Serving {
+export function createServing(request: Serving["request"], now: Micros, timeout: Micros, reply: Reply): Serving {
   return { request, expiresAt: now + timeout, reply, healthyAt: now, node: null, proposal: null, abandonRead: null };
 }
 
@@ -113,12 +115,13 @@ export class LocalReplicas {
     if (node instanceof RaftError) return this.#finish(serving, node, null);
     invariant(serving.node === null, "a routed request reaches one replica, once", node.name ?? "");
     serving.node = node;
-    if (request.operation === "command") this.#propose(serving, node, request.message, expiresAt - now, this.#settleCommand);
-    else if (isInspection(request.message)) this.#inspect(serving, node, expiresAt - now);
+    if (request.operation === "command")
+      this.#propose(serving, node, asProposed(node, request.message), expiresAt - now, this.#settleCommand);
+    else if (isInspection(bytesOf(request.message))) this.#inspect(serving, node, expiresAt - now);
     else this.#query(serving, node, request.seen?.index ?? null, true);
   }
 
-  #replicaFor({ group, operation, message }: RoutedRequest): Group | RaftError | "opening" {
+  #replicaFor({ group, operation, message }: Serving["request"]): Group | RaftError | "opening" {
     const host = this.#host;
     if (isRemoved(host.root, group)) return groupRemoved("");
     if (this.#isClosing) return notExecuted("closed", "it is closing");
@@ -129,7 +132,7 @@ export class LocalReplicas {
     if (!isVoting(node)) return notAVoter();
     const { machine, isDropped } = node.running.runner;
     if (isDropped) return notExecuted("notLeader", "its replica is restoring a snapshot");
-    if (operation === "query" && isInspection(message)) return node;
+    if (operation === "query" && isInspection(bytesOf(message))) return node;
     return missingCode(namedCallsOf(machine), operation, message) ?? node;
   }
 
@@ -141,7 +144,7 @@ export class LocalReplicas {
     return record !== undefined && this.#host.isForeign(record) ? notAVoter() : "opening";
   }
 
-  #propose(serving: Serving, node: Group, command: Uint8Array, timeout: Micros, settle: SettleProposal): void {
+  #propose(serving: Serving, node: Group, command: Command, timeout: Micros, settle: SettleProposal): void {
     const { caller, hidesIndex } = serving.request;
     const revealsIndex = hidesIndex !== true;
     const timeoutMs = Math.max(1, timeout) / 1000;
@@ -175,7 +178,8 @@ export class LocalReplicas {
 
   /** Runs a query once `atLeast` is applied, or linearizably. A held query runs again after every change. */
   #query(serving: Serving, node: Group, atLeast: number | null, mayNeedBarrier: boolean): void {
-    const { message, seen } = serving.request;
+    const { seen } = serving.request;
+    const message = bytesOf(serving.request.message);
     const { running } = node;
     const calls = running === null ? undefined : namedCallsOf(running.runner.machine);
     if (running === null || calls === undefined) return this.#finish(serving, notOpen(), null);
