@@ -98,8 +98,8 @@ test.skipIf(isSkipped).each(["openRaftNode", "openRaftHost", "openStore"])("both
     return cluster.spawn(name, command).waitForLine((line) => line === "ready", "that it is ready");
   };
   await Promise.all(cluster.names.map((name) => start(name, OLD)));
-  // Hosts can be rolled back only while one of them has not been upgraded.
-  const names = cluster.names.slice(open === "openRaftHost" ? 1 : 0);
+  // Hosts and versioned machines can be rolled back only while one member has not been upgraded.
+  const names = cluster.names.slice(open === "openStore" ? 0 : 1);
   for (const program of [CLI, OLD])
     for (const name of names) {
       expect(await cluster.stop(name)).toBe(0);

@@ -42,7 +42,7 @@ function anyValue(random: SeededRandom, depth = 0): unknown {
   if (depth > 3 || random.chance(400)) return pick(PRIMITIVES);
   return pick<() => unknown>([
     object,
-    () => Object.setPrototypeOf(object(), null),
+    () => Object.setPrototypeOf(object(), null) as object,
     () => some(inner),
     () => new Map(some(() => [pick(PRIMITIVES), inner()])),
     () => new Set(some(() => pick(PRIMITIVES))),

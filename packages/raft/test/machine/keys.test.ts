@@ -28,7 +28,10 @@ const tillOf = (limits = {}, more = {}) =>
       needsOpen(state) {
         if (!state.isOpen) throw new Error("a bug");
       },
-      echo: (state, length: number) => "x".repeat(length + 0 * state.total++),
+      echo(state, length: number) {
+        state.total += 1;
+        return "x".repeat(length);
+      },
     },
     queries: { total: (state) => state.total },
     ...more,

@@ -277,7 +277,7 @@ const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
       return { ...MESSAGES.ProposeRequest.read(reader), entryType, apart };
     },
   },
-  ProposeSlotsResponse: message("ProposeResponse", { ...PLACEMENT, counts: POSITIONS as Field<readonly number[] | undefined> }),
+  ProposeSlotsResponse: message("ProposeResponse", { ...PLACEMENT, counts: POSITIONS }),
 };
 
 function proposeRequest(type: ProposedType): Field<MessageOf<"ProposeRequest">> {
