@@ -132,7 +132,7 @@ describe("the limits", () => {
   });
 
   test("a full table refuses new keys until old ones expire, and evicts none", async () => {
-    const small = tillOf({ keyBytes: 1024, keyMs: 60_000 });
+    const small = tillOf({ keyBytes: 1300, keyMs: 60_000 });
     const machine = createTestMachine(small);
     const add = (key: string) => small.at(machine, { key }).add(1);
     for (const key of "abcde") await add(key);

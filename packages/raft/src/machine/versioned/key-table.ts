@@ -17,7 +17,7 @@ export interface StoredKey {
 }
 
 /** Roughly what a key costs in memory besides its text and its result. */
-const OVERHEAD_BYTES = 160;
+const OVERHEAD_BYTES = 232;
 const FIELD_BYTES = 24;
 
 export function bytesOfKey({ id, result }: Pick<StoredKey, "id" | "result">): number {
