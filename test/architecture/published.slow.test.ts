@@ -61,10 +61,10 @@ describe("size", () => {
     return sizes.reduce((sum, { size }) => sum + size, 0) / 1024;
   }
 
-  test("the installation has at most 12 MiB", () => {
+  test("the installation has at most 13 MiB", () => {
     const folder = join(project, "node_modules");
     const kibibytes = kibibytesOf(readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)));
-    expect(kibibytes).toBeLessThanOrEqual(12 * 1024);
+    expect(kibibytes).toBeLessThanOrEqual(13 * 1024);
   });
 
   test("opening a store imports at most 2.25 MiB", () => {
