@@ -79,7 +79,8 @@ async function respond(response: ServerResponse): Promise<unknown> {
 /** A request that was in flight when its shop was deleted may have been executed. Its status is then 504, not 404. */
 function fail(response: ServerResponse, error: unknown): void {
   const isMissing = error instanceof RaftError && error.reason === "groupNotFound" && error.outcome === "not-executed";
-  if (isMissing && !response.headersSent) response.writeHead(404, { "content-type": "text/plain" }).end("not found\n");
+  if (isMissing && error.cause !== undefined) sendError(response, error.cause);
+  else if (isMissing && !response.headersSent) response.writeHead(404, { "content-type": "text/plain" }).end("not found\n");
   else sendError(response, error);
 }
 

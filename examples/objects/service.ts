@@ -1,5 +1,5 @@
 /** The kinds of object, and the messages between them. The server and the unit test share this file. */
-import { type RaftHost, Rejection, type StateMachine } from "@quorate/raft";
+import { RaftError, type RaftHost, Rejection, type StateMachine } from "@quorate/raft";
 import { customer } from "./customer.js";
 import { shop } from "./shop.js";
 
@@ -13,8 +13,8 @@ export function connect({ objects: { shop, customer } }: RaftHost<StateMachine, 
   });
 }
 
-/** A retry would be rejected again, for example because the shop has been deleted. */
+/** A retry would be rejected again, or the shop has been deleted. */
 function dropRejected(error: unknown): void {
-  if (!(error instanceof Rejection)) throw error;
+  if (!(error instanceof Rejection || (error instanceof RaftError && error.cause instanceof Rejection))) throw error;
   console.warn(`a message was dropped: ${error.message}`);
 }

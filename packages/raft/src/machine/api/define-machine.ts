@@ -15,7 +15,7 @@ import { routedQueryOf } from "../../runtime/facade/route.js";
 import { checkState, finished } from "../drafts/stored-tree.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
-import { decodeResult, isSuccess, MAX_NAME_BYTES, withKey } from "../values/messages.js";
+import { decodeRejection, decodeResult, isSuccess, MAX_NAME_BYTES, splitKey, withKey } from "../values/messages.js";
 import { localized } from "../values/realms.js";
 import { roundTrip } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
@@ -138,7 +138,12 @@ export function defineMachine<
   const create = (name?: string) => Object.assign(new VersionedMachine<State>(definition, name), { [NAMED_CALLS]: table });
   const named = callsByName({ commands, queries }, table, codec, encode, methodOf);
   const methods = { client, prepare, operation, watch: watchState, handle, admin, ...named };
-  const kind: KindHooks = { create, isSuccess, bind: (port) => bindKind(methods, port) };
+  const kind: KindHooks = {
+    create,
+    isSuccess,
+    keyedRejection: (command, result) => (splitKey(command) === null ? null : decodeRejection(codec, result)),
+    bind: (port) => bindKind(methods, port),
+  };
   return Object.assign(() => create(), methods, { [KIND]: kind }) as Definition;
 }
 

@@ -156,9 +156,16 @@ export function decodeResult(codec: MachineCodec, bytes: Uint8Array): unknown {
   if (bytes[0] === FAILURE) throw new CommandError(decodeText(body));
   const refusal = decodeRefusal(bytes);
   if (refusal !== null) throw refusal;
-  if (bytes[0] !== REJECTION) throw new CommandError("the result is not from a defined machine: check the node's stateMachine");
-  const { message, details } = decode(codec, body) as Rejection;
-  throw new Rejection(message, details);
+  throw (
+    decodeRejection(codec, bytes) ?? new CommandError("the result is not from a defined machine: check the node's stateMachine")
+  );
+}
+
+/** Returns null for any other result. */
+export function decodeRejection(codec: MachineCodec, bytes: Uint8Array): Rejection | null {
+  if (bytes[0] !== REJECTION) return null;
+  const { message, details } = decode(codec, bytes.slice(1)) as Rejection;
+  return new Rejection(message, details);
 }
 
 /** Omits trailing undefined values, so that optional arguments work with codecs that lack undefined. */

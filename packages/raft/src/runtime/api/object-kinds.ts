@@ -12,6 +12,8 @@ export interface KindHooks<Calls = unknown> {
   create(name: string): StateMachine;
   /** Whether a command's result is a value, as opposed to an error. */
   isSuccess(result: Uint8Array): boolean;
+  /** The `Rejection` in a result, if its command has a key. Otherwise null. */
+  keyedRejection(command: Uint8Array, result: Uint8Array): Error | null;
   /** Returns the kind's property of `host.objects`, given what the host provides. */
   bind(port: never): Calls;
 }

@@ -20,6 +20,13 @@ export const OBJECTS: readonly Mutant[] = [
       replace: 'submitRead(root, "stale",',
     },
     {
+      id: "OB90",
+      title: "a command with a key gets a rejection that is not stored",
+      find: "if (rejection !== null) return",
+      replace: 'if (rejection?.name === "") return',
+      caughtBy: named("with a key reports a missing object"),
+    },
+    {
       id: "OB03",
       title: "a command that throws creates its object",
       find: "if (!kind.isSuccess(result))",

@@ -37,9 +37,11 @@ export function nameTaken({ name, kind }: GroupName): RaftError {
   });
 }
 
-export function noSuchObject({ name }: ObjectName): RaftError {
-  const message = `there is no object ${shown(name)}: only a command creates an object`;
-  return new RaftError("closed", message, { outcome: "not-executed", retry: "never", reason: "groupNotFound", value: name });
+/** `cause` is the `Rejection` with which a command has declined to create it. */
+export function noSuchObject({ name }: ObjectName, cause?: Error): RaftError {
+  const why = cause === undefined ? ": its first command creates it" : `, and the command did not create it: ${cause.message}`;
+  const detail = { outcome: "not-executed", retry: "never", reason: "groupNotFound", value: name, cause } as const;
+  return new RaftError("closed", `there is no object ${shown(name)}${why}`, detail);
 }
 
 /** Why a host does not run its replica of an object. */

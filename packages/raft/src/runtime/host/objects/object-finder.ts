@@ -39,13 +39,16 @@ export function findObject(
   settle: Settle<Found>,
 ): GiveUp {
   const steps = new Steps();
-  const fail = ({ code, message, retry, reason, value }: RaftError): null =>
-    settleNow(settle, new RaftError(code, message, { outcome: "not-executed", retry, reason, value }));
+  const fail = ({ code, message, retry, reason, value, cause }: RaftError): null =>
+    settleNow(settle, new RaftError(code, message, { outcome: "not-executed", retry, reason, value, cause }));
 
   function begin(): GiveUp | null {
     if (command === null) return read(noSuchObject(object));
     const kind = kinds.get(object.kind) as KindHooks;
     const result = tryCommand(root, kind.create(nameOfObject(object)), command);
+    const rejection = kind.keyedRejection(command, result);
+    // A caller takes a `Rejection` with a key as final, but without an object nothing can store it, and a repetition might succeed.
+    if (rejection !== null) return read(noSuchObject(object, rejection));
     if (!kind.isSuccess(result)) return read({ result, index: 0, term: 0 });
     return calls.add(object, null, expiresAt, (error, listed) => {
       const record = listed === null ? undefined : listOf(started(root)).get(listed.group);

@@ -40,6 +40,18 @@ describe("the first command", () => {
     expect(await world.settled(org.list())).toEqual([]);
   });
 
+  test("with a key reports a missing object instead of a rejection that a repetition would not get", async () => {
+    const world = new ObjectHosts("abc");
+    const { org } = world.on("a").objects;
+    const assign = () => world.settled(org("acme", { key: "k" }).assign("t", "ada"));
+    await expect(assign()).rejects.toMatchObject({ ...MISSING, cause: { name: "Rejection", message: "no such ticket" } });
+    expect(await world.settled(org.list())).toEqual([]);
+    await world.settled(org("acme").open("other"));
+    await expect(assign()).rejects.toThrow(Rejection);
+    await world.settled(org("acme").open("t"));
+    await expect(assign()).rejects.toThrow(Rejection);
+  });
+
   test("is not judged by the initial state on a host that has not heard of the object", async () => {
     const world = new ObjectHosts("abc");
     world.kill("c");
