@@ -9,6 +9,7 @@ import { BOOLEAN, FUNCTION, numberFrom, objectOf, readOption, readOptions, STRIN
 import type { BackupSummary } from "./runtime/group/snapshots/backup-file.js";
 import { type BackupProgress, readManifest, verifyGroups } from "./runtime/host/backups/manifest.js";
 import type { Disk, StateMachine } from "./runtime/index.js";
+import { publish } from "./runtime/log/new-file.js";
 import { replaceFile } from "./runtime/log/replace-file.js";
 import {
   checkPaths,
@@ -19,21 +20,13 @@ import {
   readRecoveryRequest,
   STREAM,
 } from "./runtime/offline/arguments.js";
-import type { Fill } from "./runtime/offline/backup.js";
-import {
-  backUpDirectory as backUpOnDisk,
-  type DirectoryBackup,
-  readBackup,
-  restoreBackup,
-  writeBackup,
-} from "./runtime/offline/backup.js";
+import { backUpDirectory as backUpOnDisk, type DirectoryBackup, restoreBackup } from "./runtime/offline/backup.js";
 import {
   type InitialMember,
   importState,
   loadBackup as loadFromBackup,
   loadDirectory as loadFromDirectory,
 } from "./runtime/offline/migrate.js";
-import { publish } from "./runtime/offline/new-file.js";
 import { type OfflineProgress, withProgress } from "./runtime/offline/progress.js";
 import {
   lookForRecovery,
@@ -46,15 +39,17 @@ import type { StateRewrite } from "./runtime/offline/rewrite.js";
 import { type DataSample, sampleBackup, sampleDirectory } from "./runtime/offline/sample.js";
 import { lookingAt, type ScannedDirectory, scanDirectory } from "./runtime/offline/scan-directory.js";
 import type { NewCluster, NewClusterMade } from "./runtime/offline/source-state.js";
+import type { Fill } from "./runtime/process/backup-io.js";
+import { readBackup, writeBackup } from "./runtime/process/backup-io.js";
 import { call, runTask, type Task } from "./runtime/task.js";
 
+export { Refusal } from "./runtime/api/refusal.js";
 export type { BackupSummary } from "./runtime/group/snapshots/backup-file.js";
 export type { Finding } from "./runtime/log/finding.js";
 export type { DirectoryBackup } from "./runtime/offline/backup.js";
 export type { InitialMember } from "./runtime/offline/migrate.js";
 export type { OfflineProgress } from "./runtime/offline/progress.js";
 export type { RecoveryMade, RecoveryPlan } from "./runtime/offline/recover.js";
-export { Refusal } from "./runtime/offline/refusal.js";
 export type { StateRewrite } from "./runtime/offline/rewrite.js";
 export type { DataSample } from "./runtime/offline/sample.js";
 export type { ScannedDirectory } from "./runtime/offline/scan-directory.js";

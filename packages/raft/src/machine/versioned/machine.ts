@@ -17,9 +17,9 @@ import {
   pendingMigration,
 } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
+import { Refusal } from "../../runtime/api/refusal.js";
 import type { CommittedEntry, Results, StateMachine } from "../../runtime/api/state-machine.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
-import { Refusal } from "../../runtime/offline/refusal.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
 import { replay } from "../classic/replay.js";
 import { decodeClassicSnapshot } from "../classic/snapshot.js";

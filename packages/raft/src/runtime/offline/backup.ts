@@ -1,10 +1,9 @@
-/** Backs up a stopped node's data directory, verifies backups, and restores them. */
+/** Backs up a stopped node's data directory, and restores a backup into a new one. */
 
-import { decoding } from "../../core/bytes.js";
 import { type Entry, type Index, NO_POSITION } from "../../core/types.js";
+import { Refusal, refusalOf } from "../api/refusal.js";
 import { hexadecimal } from "../cluster-id.js";
 import {
-  type BackupContent,
   type BackupHead,
   BackupReader,
   type BackupSummary,
@@ -14,12 +13,10 @@ import {
 import { readGroupFile } from "../host/lifecycle/group-files.js";
 import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
-import { ifThere, readExactly, sizeOf, withFile } from "../log/read.js";
 import { type Disk, DiskError, type Ports } from "../ports.js";
-import { perform, type Task } from "../task.js";
+import { type Fill, forEachChunk, readBackup, writeBackup } from "../process/backup-io.js";
+import type { Task } from "../task.js";
 import { createFresh, lockedFresh, type SourceState } from "./fresh-directory.js";
-import { createTemporary, publish } from "./new-file.js";
-import { Refusal, refusalOf } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestIntact, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 import {
@@ -35,8 +32,6 @@ import {
   votesAlone,
   warningOfStaleCopy,
 } from "./source-state.js";
-
-const READ_BYTES = 1024 * 1024;
 
 /** Options for `backUpDirectory`. */
 export interface BackupOptions {
@@ -151,58 +146,6 @@ function checkNoWriteAfter(found: ScannedDirectory, committed: Index): void {
     `${found.location}: the entries after ${committed} are not known to be committed, but may contain acknowledged writes. ${problem}`,
     { reason: "missingOption", option: "uncommitted" },
   );
-}
-
-/** Passes the bytes of a backup to `put`, in order. */
-export type Fill = (put: (bytes: Uint8Array) => Task<void>) => Task<void>;
-
-/**
- * Writes the bytes from `fill` to a temporary file of its own, syncs and verifies it, and then renames it to `path`. With a random
- * `nonce`, no other run takes the temporary name, even if somebody deletes the file.
- */
-export function* writeBackup(target: Disk, path: string, fill: Fill, nonce = 0): Task<BackupSummary> {
-  const exists = `${target.location}/${path} already exists: a backup never overwrites a file; choose another name`;
-  if ((yield* ifThere(withFile(target, path, sizeOf))) !== null) throw new Refusal(exists);
-  const { name: part, file } = yield* createTemporary(target, path, nonce);
-  try {
-    try {
-      let at = 0;
-      yield* fill(function* (bytes) {
-        yield* perform((done) => file.write(at, bytes, done));
-        at += bytes.length;
-      });
-      yield* perform((done) => file.sync(done));
-    } finally {
-      yield* perform((done) => file.close(done));
-    }
-    const summary = yield* readBackup(target, part);
-    if (!(yield* publish(target, part, path))) throw new Refusal(exists);
-    return summary;
-  } catch (error) {
-    yield* perform((done) => target.remove(part, () => done(null)));
-    throw error;
-  }
-}
-
-/** Reads and verifies a whole backup. */
-export function* readBackup(disk: Disk, path: string, content: BackupContent = {}): Task<BackupSummary> {
-  const reader = new BackupReader(content);
-  const checked = <T>(body: () => T): T => {
-    const read = decoding(body);
-    if (read.ok) return read.value;
-    throw new Refusal(`${disk.location}/${path} ${read.reason}: it is not an intact backup, and nothing was changed`);
-  };
-  yield* forEachChunk(disk, path, function* (bytes) {
-    checked(() => reader.push(bytes));
-  });
-  return checked(() => reader.finish());
-}
-
-export function* forEachChunk(disk: Disk, path: string, each: (bytes: Uint8Array) => Task<void>, max = READ_BYTES): Task<void> {
-  yield* withFile(disk, path, function* (file) {
-    const size = yield* sizeOf(file);
-    for (let at = 0; at < size; at += max) yield* each(yield* readExactly(file, at, Math.min(max, size - at)));
-  });
 }
 
 /** Restores a backup into an empty or missing directory, as the only member of a new cluster. */

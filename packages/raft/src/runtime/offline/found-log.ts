@@ -4,9 +4,9 @@
  */
 import type { PersistBatch } from "../../core/output.js";
 import { type Entry, type HardState, type Index, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
+import { entriesText } from "../api/refusal.js";
 import type { Finding } from "../log/finding.js";
 import type { GroupBounds } from "../log/segment.js";
-import { entriesText } from "./refusal.js";
 
 /** A log entry and its location on disk. */
 export interface FoundEntry extends LogPosition {

@@ -10,6 +10,7 @@ import { type Configuration, NO_CONFIGURATION } from "../../core/membership/conf
 import { encodeConfiguration } from "../../core/membership/configuration-codec.js";
 import { type Entry, type LogPosition, NO_POSITION } from "../../core/types.js";
 import type { Founder } from "../api/node-options.js";
+import { Refusal } from "../api/refusal.js";
 import type { SnapshotChunk } from "../group/machine/machine-runner.js";
 import { placeholderId } from "../group/membership/membership.js";
 import type { SavedState } from "../group/snapshots/backup-file.js";
@@ -27,7 +28,6 @@ import type { Clock, Disk } from "../ports.js";
 import { BLOCK_PATH, blockUnfinished, readBlock, removeBlock } from "../process/block.js";
 import { writeIdentity } from "../process/identity.js";
 import { call, perform, type Task } from "../task.js";
-import { Refusal } from "./refusal.js";
 import type { NewCluster } from "./source-state.js";
 
 /** The state to write to the new directory. */

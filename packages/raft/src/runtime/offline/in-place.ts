@@ -6,6 +6,7 @@
  * moving the file `old-end`. Until then, every start decides again (in-place-decisions.ts). After that, a start continues the swap.
  */
 import { decodeUtf8, encodeUtf8 } from "../../core/utf8.js";
+import { Refusal } from "../api/refusal.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import type { Owner } from "../log/owner-block.js";
 import { ifThere, listFolder, readWhole } from "../log/read.js";
@@ -27,7 +28,6 @@ import {
   witnessOfLeader,
 } from "./in-place-decisions.js";
 import { type RecoveryMade, type RecoveryRequest, recoverDirectory } from "./recover.js";
-import { Refusal } from "./refusal.js";
 import type { StateRewrite } from "./rewrite.js";
 import { type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 import { checkNotSwapping } from "./source-state.js";

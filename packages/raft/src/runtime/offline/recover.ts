@@ -12,13 +12,13 @@
  */
 import { errorMessage } from "../../core/error-message.js";
 import type { Index, LogPosition } from "../../core/types.js";
+import { entriesText, Refusal, refusalOf } from "../api/refusal.js";
 import { hexadecimal } from "../cluster-id.js";
 import { memberId } from "../member-id.js";
 import type { Disk, Ports } from "../ports.js";
 import { writeBlock } from "../process/block.js";
 import type { Task } from "../task.js";
 import { createFresh, lockedFresh } from "./fresh-directory.js";
-import { entriesText, Refusal, refusalOf } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestIntact, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 import {

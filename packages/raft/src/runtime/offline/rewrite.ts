@@ -5,6 +5,7 @@
 import { EMPTY_BYTES } from "../../core/types.js";
 import { executorOf } from "../api/executor.js";
 import { checkFactory, createMachine } from "../api/machine-factory.js";
+import { Refusal } from "../api/refusal.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { MachineRunner } from "../group/machine/machine-runner.js";
 import { guard, StateMachineFailure } from "../group/machine/user-code.js";
@@ -12,7 +13,6 @@ import { SessionRestore } from "../group/session-table/table-codec.js";
 import { BodyReader } from "../group/snapshots/snapshot-body.js";
 import type { Task } from "../task.js";
 import type { SourceState } from "./fresh-directory.js";
-import { Refusal } from "./refusal.js";
 
 /** A change that `restoreDirectory` or `recoverDirectory` makes to the state before the new cluster starts from it. */
 export interface StateRewrite<Machine extends StateMachine = StateMachine> {

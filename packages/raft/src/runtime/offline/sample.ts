@@ -5,8 +5,8 @@ import { BodyReader } from "../group/snapshots/snapshot-body.js";
 import { positionIn, readBody, SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { listFolder } from "../log/read.js";
 import type { Disk } from "../ports.js";
+import { readBackup } from "../process/backup-io.js";
 import type { Task } from "../task.js";
-import { readBackup } from "./backup.js";
 import type { FoundEntry } from "./found-log.js";
 import { scanDirectory } from "./scan-directory.js";
 

@@ -5,6 +5,7 @@ import type { Configuration } from "../../core/membership/configuration.js";
 import { decodeConfiguration } from "../../core/membership/configuration-codec.js";
 import type { SnapshotMetadata } from "../../core/output.js";
 import { type HardState, type Index, type LogPosition, NO_POSITION } from "../../core/types.js";
+import { refusalOf } from "../api/refusal.js";
 import { positionIn, positionOf, verifyFile } from "../group/snapshots/snapshot-file.js";
 import { ON_DISK_MARKER } from "../group/snapshots/snapshot-store.js";
 import { isEmptied, readGroupFile, type StoredTombstone } from "../host/lifecycle/group-files.js";
@@ -20,7 +21,6 @@ import { DamagedIdentity, type Identity, readIdentity } from "../process/identit
 import { call, perform, type Task } from "../task.js";
 import type { FounderRecord } from "../wire/notes.js";
 import type { FoundEntry, FoundLog } from "./found-log.js";
-import { refusalOf } from "./refusal.js";
 import { type FoundSegment, scanLog } from "./scan-log.js";
 
 /** A snapshot file. */

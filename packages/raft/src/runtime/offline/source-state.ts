@@ -5,6 +5,7 @@ import { isBehind } from "../../core/membership/tombstone.js";
 import { type Entry, type Index, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
 import { shown } from "../api/given-options.js";
 import { NUMERIC_OPTIONS } from "../api/options.js";
+import { Refusal, refusalOf } from "../api/refusal.js";
 import { clusterIdOf } from "../cluster-id.js";
 import { readReplicaFile } from "../discovery/replica-file.js";
 import { eachChunk, positionOf } from "../group/snapshots/snapshot-file.js";
@@ -19,7 +20,6 @@ import { readBlock } from "../process/block.js";
 import type { Task } from "../task.js";
 import type { SourceState } from "./fresh-directory.js";
 import { PREPARED, SWAP_MARKER } from "./in-place-decisions.js";
-import { Refusal, refusalOf } from "./refusal.js";
 import { newestIntact, type ScannedDirectory } from "./scan-directory.js";
 
 /** Describes the single-member cluster that a restore or recovery creates. */

@@ -7,7 +7,8 @@ import type { ReplaceOptions } from "../../../src/runtime/host/backups/backup-ca
 import type { Run } from "../../../src/runtime/host/backups/run.js";
 import type { GroupHost } from "../../../src/runtime/host/group-host.js";
 import type { GroupRecord } from "../../../src/runtime/host/lifecycle/group-files.js";
-import { encodeBackup, stateInBackup, writeBackup } from "../../../src/runtime/offline/backup.js";
+import { encodeBackup, stateInBackup } from "../../../src/runtime/offline/backup.js";
+import { writeBackup } from "../../../src/runtime/process/backup-io.js";
 import { call, perform, runTask, type Task } from "../../../src/runtime/task.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { StateMachineDisk, storageOn } from "../../../src/sim/ports/state-machine-disk.js";

@@ -3,8 +3,8 @@
  * lost.
  */
 import { expect, test } from "vitest";
+import { Refusal } from "../../../src/runtime/api/refusal.js";
 import { planRecovery, type RecoveryRequest } from "../../../src/runtime/offline/recover.js";
-import { Refusal } from "../../../src/runtime/offline/refusal.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { stateOf } from "../../../src/runtime/offline/source-state.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";

@@ -1,16 +1,17 @@
 /** Recovering a cluster from its last surviving member, and restoring a backup as a new cluster. */
 import { describe, expect, test } from "vitest";
+import { Refusal } from "../../../src/runtime/api/refusal.js";
 import { clusterIdOf, hexadecimal } from "../../../src/runtime/cluster-id.js";
 import { BackupReader } from "../../../src/runtime/group/snapshots/backup-file.js";
 import { crc32c } from "../../../src/runtime/index.js";
 import { worstOf } from "../../../src/runtime/log/finding.js";
 import { openLog } from "../../../src/runtime/log/open-log.js";
 import { segmentPath } from "../../../src/runtime/log/segment.js";
-import { backUpDirectory, readBackup, restoreBackup } from "../../../src/runtime/offline/backup.js";
+import { backUpDirectory, restoreBackup } from "../../../src/runtime/offline/backup.js";
 import { lookForRecovery, type RecoveryRequest, recoverDirectory } from "../../../src/runtime/offline/recover.js";
-import { Refusal } from "../../../src/runtime/offline/refusal.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import type { Disk } from "../../../src/runtime/ports.js";
+import { readBackup } from "../../../src/runtime/process/backup-io.js";
 import { runTask } from "../../../src/runtime/task.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { applyEffect, copyOf, stateOf } from "../../sim/crash-points/disk-state.js";

@@ -78,7 +78,7 @@ export const OFFLINE: readonly Mutant[] = [
       replace: "log.endIsLost",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/offline/new-file.ts", "runtime/offline/backup-durability", [
+  ...bugsIn("packages/raft/src/runtime/log/new-file.ts", "runtime/offline/backup-durability", [
     {
       id: "OF26",
       title: "the directory of a published backup is not synced",

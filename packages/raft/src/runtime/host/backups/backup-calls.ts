@@ -9,12 +9,12 @@
 import { RaftError } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
 import { checkGroupName } from "../../api/options.js";
+import { Refusal } from "../../api/refusal.js";
 import { type GiveUp, unknownOutcome } from "../../group/outcomes.js";
 import { refuseIfStopped, submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
-import { type Fill, forEachChunk, readBackup } from "../../offline/backup.js";
-import { Refusal } from "../../offline/refusal.js";
 import type { Disk } from "../../ports.js";
+import { type Fill, forEachChunk, readBackup } from "../../process/backup-io.js";
 import { runTask, type Task } from "../../task.js";
 import { groupsText, hostsOf, isHostDown, isRemoved, listOf, started } from "../host-view.js";
 import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";

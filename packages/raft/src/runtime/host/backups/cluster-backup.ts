@@ -8,15 +8,15 @@
  */
 import type { MemberId } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
+import { Refusal } from "../../api/refusal.js";
 import { hexadecimal } from "../../cluster-id.js";
 import { submitRead } from "../../group/requests.js";
+import { publish } from "../../log/new-file.js";
 import { ifThere, listFolder } from "../../log/read.js";
 import { remove, renameDurably, writeSynced } from "../../log/replace-file.js";
 import { memberName } from "../../member-id.js";
-import { type Fill, writeBackup } from "../../offline/backup.js";
-import { publish } from "../../offline/new-file.js";
-import { Refusal } from "../../offline/refusal.js";
 import { type Disk, DiskError } from "../../ports.js";
+import { type Fill, writeBackup } from "../../process/backup-io.js";
 import { asError, call, perform, type Task } from "../../task.js";
 import type { GroupReport } from "../../wire/notes.js";
 import { type HostView, hostsText, listOf, ownIdOf, placementOf, type StartedRoot, started } from "../host-view.js";

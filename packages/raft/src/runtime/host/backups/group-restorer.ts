@@ -9,7 +9,7 @@ import { shown } from "../../api/given-options.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { notExecuted, unknownOutcome } from "../../group/outcomes.js";
 import { submitProposal, submitRead } from "../../group/requests.js";
-import type { Fill } from "../../offline/backup.js";
+import type { Fill } from "../../process/backup-io.js";
 import { asError, type Task, together } from "../../task.js";
 import type { FormatGate } from "../format-gate.js";
 import { electionTimeouts, hostsOf, hostsText, isHostDown, listOf, ownIdOf, type Root, started } from "../host-view.js";

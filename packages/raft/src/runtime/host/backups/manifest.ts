@@ -4,12 +4,12 @@
  * backup.
  */
 import { decodeUtf8, encodeUtf8Lossy } from "../../../core/utf8.js";
+import { Refusal } from "../../api/refusal.js";
 import { hexadecimal } from "../../cluster-id.js";
 import { hash128 } from "../../hash128.js";
 import { ifThere, listFolder, readWhole } from "../../log/read.js";
-import { readBackup } from "../../offline/backup.js";
-import { Refusal } from "../../offline/refusal.js";
 import { type Disk, DiskError } from "../../ports.js";
+import { readBackup } from "../../process/backup-io.js";
 import { asError, type Task, together } from "../../task.js";
 import { groupsText } from "../host-view.js";
 

@@ -1,10 +1,10 @@
 /** At every step of a swap, the operator does something else: after the start has crashed there, or while it is still running. */
 import { expect, test } from "vitest";
+import { Refusal } from "../../../../src/runtime/api/refusal.js";
 import { ifThere } from "../../../../src/runtime/log/read.js";
 import { backUpDirectory } from "../../../../src/runtime/offline/backup.js";
 import { finishRecovery, prepareRecovery } from "../../../../src/runtime/offline/in-place.js";
 import { recoverDirectory } from "../../../../src/runtime/offline/recover.js";
-import { Refusal } from "../../../../src/runtime/offline/refusal.js";
 import { perform, runTask, type Task } from "../../../../src/runtime/task.js";
 import { SeededRandom } from "../../../../src/sim/ports/random.js";
 import { runSync, STOPPED_CLOCK } from "../../../sim/crash-points/run-sync.js";

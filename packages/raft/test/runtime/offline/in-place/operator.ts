@@ -9,11 +9,12 @@
  *
  * Each command is checked against a crash before every one of its steps, on a copy of the disk. Some commands then really crash.
  */
+
+import { Refusal } from "../../../../src/runtime/api/refusal.js";
 import { ifThere } from "../../../../src/runtime/log/read.js";
 import { backUpDirectory, restoreBackup } from "../../../../src/runtime/offline/backup.js";
 import { checkLeaderless, prepareRecovery, scanForRecovery } from "../../../../src/runtime/offline/in-place.js";
 import { planRecovery, type RecoveryRequest, recoverDirectory } from "../../../../src/runtime/offline/recover.js";
-import { Refusal } from "../../../../src/runtime/offline/refusal.js";
 import { perform, runTask, type Task } from "../../../../src/runtime/task.js";
 import { SeededRandom } from "../../../../src/sim/ports/random.js";
 import { runSync, STOPPED_CLOCK } from "../../../sim/crash-points/run-sync.js";

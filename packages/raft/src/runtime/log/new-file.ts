@@ -1,7 +1,8 @@
 /** Creates a user's file. No lock protects its folder, so other processes and machines may be creating the same file. */
-import { remove } from "../log/replace-file.js";
+
 import { type Disk, DiskError, type DiskFile } from "../ports.js";
 import { call, perform, type Task } from "../task.js";
+import { remove } from "./replace-file.js";
 
 /** Creates `<path>.<8 hex digits>.part` with the first unused number from `first` on. */
 export function* createTemporary(

@@ -1,5 +1,5 @@
 import { matchAcrossCopies } from "../../core/error-identity.js";
-import { StructuredError } from "../api/structured-error.js";
+import { StructuredError } from "./structured-error.js";
 
 export function entriesText({ first, last }: { readonly first: number; readonly last: number }): string {
   return first === last ? `entry ${first}` : `entries ${first} to ${last}`;
