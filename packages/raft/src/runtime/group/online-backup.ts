@@ -62,7 +62,7 @@ export function openBackup(group: Source, takenAt: string, opened: Opened, isLoc
 }
 
 /** Refuses a backup that would look complete, but lack the cluster's data. */
-function refuseLocal(group: Source): RaftError | null {
+export function refuseLocal(group: Source): RaftError | null {
   const raft = group.running?.raft;
   const refuse = (why: string): RaftError =>
     new RaftError(

@@ -1,13 +1,14 @@
 /** Backups and restores of all groups, and replacements of one. test/sim/groups/random-restores.ts adds random faults. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { encodeManifest, MANIFEST, type Manifest } from "../../../src/runtime/host/backups/manifest.js";
 import { encodeMark, encodeUnmark, GroupList } from "../../../src/runtime/host/list/group-list.js";
 import { encodePublish, encodeReserve } from "../../../src/runtime/host/list/reservations.js";
 import type { RaftError } from "../../../src/runtime/index.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { BackupWorld, type Files } from "./backup-world.js";
+import { backupWith } from "./placement/placed-hosts.js";
 import { configurationOf, idOf } from "./placement/samples.js";
-import { CHANGE } from "./recovery-world.js";
+import { CHANGE, restoreOn } from "./recovery-world.js";
 import { commandOf, Ledger } from "./virtual-hosts.js";
 
 const NAMES = ["../up", "..", "A", "a", "a/b", "manifest.json", "ü".repeat(127)].sort();
@@ -166,10 +167,57 @@ describe("a backup", () => {
     world.restart("a");
     world.run(3000);
     expect(() => world.backUp("a")).toThrow("take a backup with local");
-    expect(() => world.backUp("a", true)).toThrow(failing(["lost", `#${world.node("b", "unheard").number}`]));
+    expect(() => world.backUp("a", true)).toThrow(failing(["lost", `#${world.node("b", "unheard").number}`, "#list"]));
     const next = new BackupWorld("abc").with(world.files);
-    expect(next.end(next.beginRestore("a", true)).skipped).toHaveLength(2);
+    expect(next.end(next.beginRestore("a", true)).skipped).toHaveLength(3);
     expect([next.valuesOf("shared"), next.valuesOf("elsewhere")]).toEqual([[1, 2], [1]]);
+  });
+
+  test("with local, is incomplete on a host that has lost its disk, and keeps the files of an earlier run", () => {
+    const world = new BackupWorld("abc", "", UNPLACED);
+    for (const name of "ac") world.create("a", name, [name]);
+    for (const name of "bc") world.kill(name);
+    expect(() => world.backUp("a", true)).toThrow(failing(["c"]));
+    const earlier = world.files;
+    world.wipe("a");
+    expect(() => world.with(new Map()).backUp("a", true)).toThrow(failing(["#list"]));
+    expect(() => world.with(earlier).backUp("a", true)).toThrow(failing(["#list", "a"]));
+    const next = new BackupWorld("a").with(world.files);
+    next.end(next.beginRestore("a", true));
+    expect(next.namesAt("a")).toEqual(["a"]);
+  });
+
+  test("with local, is incomplete if another survivor lists a group that no survivor has", () => {
+    const world = new BackupWorld("abcde", "", UNPLACED);
+    world.create("a", "g", ["a"]);
+    world.kill("a");
+    world.run(3000);
+    world.create("b", "lost", ["c"]);
+    for (const name of "cde") world.kill(name);
+    world.run(5000);
+    world.restart("a");
+    world.run(3000);
+    expect(() => world.backUp("a", true)).toThrow(/"#list".*take the backup on b/);
+    expect(() => world.backUp("b", true)).toThrow(failing(["lost"]));
+  });
+
+  test("with local, does not settle for a stale replica because of one failure", () => {
+    const world = new BackupWorld("abcde", "", UNPLACED);
+    world.create("a", "g");
+    write(world, "g", 1);
+    world.run(2000);
+    world.kill("a");
+    world.run(3000);
+    write(world, "g", 2);
+    for (const name of "cde") world.kill(name);
+    world.run(5000);
+    world.restart("a");
+    world.run(3000);
+    const node = world.node("b", "g");
+    vi.spyOn(node, "openBackup").mockImplementationOnce((_takenAt, done) => done(new Error("EMFILE"), null));
+    const next = new BackupWorld("a").with(world.backUp("b", true));
+    next.end(next.beginRestore("a"));
+    expect(next.valuesOf("g")).toEqual([1, 2]);
   });
 });
 
@@ -391,6 +439,15 @@ describe("a replacement", () => {
     expect([world.votersOf("g"), world.valuesOf("g")]).toEqual(["bc", [0]]);
   });
 
+  test("keeps the other voters if one is no longer a host", () => {
+    const world = new BackupWorld("abcd", "", UNPLACED);
+    world.create("a", "g", ["b", "c", "d"]);
+    write(world, "g", 1);
+    world.changeHosts({ remove: "d" });
+    world.finish(restoreOn(world.at("a").host, "g", backupWith(2), { replace: true }));
+    expect([world.votersOf("g"), world.valuesOf("g")]).toEqual(["bc", [1, 2]]);
+  });
+
   /** The old group has lost its quorum, and the replacement is stored on other hosts. */
   function stuck(): { readonly world: BackupWorld; readonly via: string; readonly lost: string } {
     const world = changed("abcdef");
@@ -411,6 +468,20 @@ describe("a replacement", () => {
     world.until("the name is back", () => world.namesAt(via).length > 0);
     world.run(3000);
     expect(world.valuesOf("g")).toEqual([0]);
+  });
+
+  test("that waits for its name survives purges and restarts", () => {
+    const { world, via, lost } = stuck();
+    const running = Array.from("abcdef").filter((name) => !lost.includes(name));
+    for (let round = 0; round < 2; round += 1) {
+      world.result((done) => world.at(via).host.root.hostProcess.purge(undefined, done));
+      for (const name of running) world.restart(name);
+      world.run(3000);
+    }
+    world.restart(lost.charAt(0));
+    world.until("the name is back", () => world.namesAt(via).length > 0);
+    world.run(3000);
+    expect(Array.from(world.votersOf("g"), (name) => world.read(name, "g"))).toEqual([[0], [0], [0]]);
   });
 
   test("with force, does not wait for a lost quorum", () => {

@@ -10,6 +10,7 @@ import { submitChange, submitProposal } from "../../../src/runtime/group/request
 import { type ClientSession, openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
 import { relayCommand } from "../../../src/runtime/group/sessions/relay.js";
 import type { SavedState } from "../../../src/runtime/group/snapshots/backup-file.js";
+import { BodyReader } from "../../../src/runtime/group/snapshots/snapshot-body.js";
 import { encodeCreate } from "../../../src/runtime/host/list/group-list.js";
 import { awaitsRestore, standInId } from "../../../src/runtime/host/list/stand-in.js";
 import { memberId } from "../../../src/runtime/member-id.js";
@@ -267,16 +268,38 @@ describe("a restore", () => {
     expect(awaitsRestore(onAnotherHost as unknown as Group)).toBe(false);
   });
 
-  test("replaces the empty group of a restore that release 0.13.0 has not finished", () => {
+  /** Creates the empty group with which release 0.13.0 began a restore. */
+  function unfinished() {
     const { world, backup } = start();
     const { root } = world.at("a").host;
     const id = standInId(root.storage?.incarnation ?? 0n);
     const founding = { ...NO_CONFIGURATION, voters: [id], members: [{ id, name: "a", address: world.at("a").address }] };
     world.result((done) => submitProposal(root, encodeCreate("copy", founding), undefined, done));
     world.run(30_000);
+    return { world, backup, root, founding };
+  }
+
+  test("replaces the empty group of a restore that release 0.13.0 has not finished", () => {
+    const { world, backup, root } = unfinished();
     expect(root.status().warnings.join()).toContain("repeat host.restoreGroup");
     world.restore("a", "copy", backup);
     expect(world.values("a", "copy")).toEqual(upTo(2));
+  });
+
+  test("of which release 0.13.0 has stored only the snapshot is not backed up", () => {
+    const { world, backup, founding } = unfinished();
+    const { position, body } = present(backup.snapshot ?? undefined, "a snapshot");
+    const metadata = { lastIncludedIndex: position.index, lastIncludedTerm: position.term, configurationIndex: 0 };
+    const { files } = world.node("a", "copy").storage ?? expect.unreachable();
+    const [file, reader] = [files.begin({ ...metadata, configuration: founding }), new BodyReader()];
+    world.finish(
+      body(function* (input) {
+        for (const { bytes, part } of reader.push(input)) yield* perform((done) => file.add(bytes, done, part));
+      }),
+    );
+    world.finish(perform((done) => file.finish(done)));
+    expect(() => world.finish(world.localBackup("a", "copy"))).toThrow("is not a member");
+    expect(() => offlineState(world, "a", "copy")).toThrow("does not have the data of this group");
   });
 
   test("is refused while another one of the same name is in progress", () => {

@@ -105,6 +105,34 @@ export const HOST_BACKUPS: readonly Mutant[] = [
       replace: "list.apply([])",
       caughtBy: { file: CLUSTER, test: "with local, needs no quorum" },
     },
+    {
+      id: "BU25",
+      title: "a local backup of a host without data passes for complete",
+      find: "refuseLocal(root)?.message ?? null",
+      replace: "null",
+      caughtBy: { file: CLUSTER, test: "is incomplete on a host that has lost its disk" },
+    },
+    {
+      id: "BU26",
+      title: "a repeated local backup deletes the groups that its host does not list",
+      find: "earlier === null || !this.#isLocal",
+      replace: "earlier === null || this.#isLocal",
+      caughtBy: { file: CLUSTER, test: "is incomplete on a host that has lost its disk" },
+    },
+    {
+      id: "BU27",
+      title: "a local backup trusts a list that is older than another survivor's",
+      find: "ahead.length === 0",
+      replace: "ahead.length >= 0",
+      caughtBy: { file: CLUSTER, test: "is incomplete if another survivor lists" },
+    },
+    {
+      id: "BU28",
+      title: "a local backup turns to a stale replica at the first failure",
+      find: "running.slice(0, 1)",
+      replace: "running",
+      caughtBy: { file: CLUSTER, test: "does not settle for a stale replica" },
+    },
   ]),
   ...bugsIn(`${HOST}/backups/manifest.ts`, CLUSTER, [
     {

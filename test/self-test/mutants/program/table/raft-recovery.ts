@@ -140,6 +140,13 @@ export const RECOVERY: readonly Mutant[] = [
         replace: "",
       },
       {
+        id: "BK32",
+        title: "a partly restored group is backed up",
+        find: "(latest === undefined || !hasStandIn(latest))",
+        replace: "latest !== null",
+        caughtBy: { file: "runtime/host/restore-group", test: "has stored only the snapshot" },
+      },
+      {
         id: "BK33",
         title: "a restored cluster with leases gets the ID of one without",
         find: "clusterIdOf([name], token, leaseMs)",

@@ -4,13 +4,16 @@
  * 1. The backup has every write that was acknowledged before it began, or names the groups that it lacks. So it reads the group list
  *    linearizably, and a repetition saves every group again.
  * 2. A complete backup is never overwritten. A repetition of an incomplete one keeps the earlier file of a group that it cannot save.
- * 3. A local backup needs no quorum. It takes each group from the running replica with the most up-to-date log.
+ * 3. A local backup needs no quorum. It takes each group from the running replica with the most up-to-date log, and from another one
+ *    only in its last pass. It is incomplete if this host's list may lack groups, and never takes a group's absence for its removal.
  */
 import type { MemberId } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import { Refusal } from "../../api/refusal.js";
 import { hexadecimal } from "../../cluster-id.js";
+import { refuseLocal } from "../../group/online-backup.js";
 import { submitRead } from "../../group/requests.js";
+import { GROUP } from "../../log/group-log.js";
 import { publish } from "../../log/new-file.js";
 import { ifThere, listFolder } from "../../log/read.js";
 import { remove, renameDurably, writeSynced } from "../../log/replace-file.js";
@@ -19,11 +22,21 @@ import { type Disk, DiskError } from "../../ports.js";
 import { type Fill, writeBackup } from "../../process/backup-io.js";
 import { asError, call, perform, type Task } from "../../task.js";
 import type { GroupReport } from "../../wire/notes.js";
-import { type HostView, hostsText, listOf, ownIdOf, placementOf, type StartedRoot, started } from "../host-view.js";
+import {
+  type HostView,
+  hostsOf,
+  hostsText,
+  isHostDown,
+  listOf,
+  ownIdOf,
+  placementOf,
+  type StartedRoot,
+  started,
+} from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import { GroupList } from "../list/group-list.js";
-import { isQuorumOf } from "../locating/group-reports.js";
-import type { GroupSurveys, Survey } from "../locating/group-surveys.js";
+import { isQuorumOf, laterOf, reportOf } from "../locating/group-reports.js";
+import type { GroupSurveys, Scope, Survey } from "../locating/group-surveys.js";
 import {
   encodeManifest,
   failuresText,
@@ -71,6 +84,11 @@ export class BackupRun {
   readonly #saved: SavedGroup[] = [];
   /** Only for a local backup: the list at the end of this host's log. */
   #logged: GroupList | null = null;
+  /** Why that list may lack groups. */
+  #doubt: string | null = null;
+  /** False if a host that is running has missed the latest survey. */
+  #hasAllReports = false;
+  #isLastPass = false;
 
   constructor(host: BackupSubject, run: Run, disk: Disk, isLocal: boolean) {
     this.#host = host;
@@ -100,9 +118,9 @@ export class BackupRun {
         names,
         MAX_CONCURRENT,
         (name) => this.#saveGroup(name),
-        () => this.#survey(),
+        (isLast) => this.#findReplicas(isLast),
       );
-      const missing = [...failures, ...this.#unknownGroups()];
+      const missing = [...failures, ...this.#unknownGroups(), ...this.#unlistedIn(earlier, names)];
       const lacking = new Set(missing.map(({ name }) => name));
       const kept = earlier?.groups.filter(({ name }) => lacking.has(name)) ?? [];
       manifest = { cluster, takenAt, groups: [...this.#saved, ...kept].sort((a, b) => (a.name < b.name ? -1 : 1)), missing };
@@ -130,6 +148,7 @@ export class BackupRun {
       const message = `the list of groups cannot be read: ${error.message} If a majority of the hosts is permanently lost, take a backup with local (--local)`;
       throw new RaftError(error.code, message, error);
     }
+    if (this.#isLocal) this.#doubt = doubtOfList(started(root), yield* this.#survey([GROUP]));
     const list = listOf(started(root));
     if (list.reservations.restore !== null && !this.#isLocal)
       throw new Refusal("a restore has not finished, so the backup would lack groups: finish the restore, or cancel it");
@@ -139,9 +158,15 @@ export class BackupRun {
     return [...new Set(records.flatMap(({ name }) => name ?? []))];
   }
 
-  *#survey(): Task<void> {
-    const { surveys } = this.#host;
-    const survey = yield* this.#run.wait<Survey>((done) => surveys.run({ groups: "all", onEnd: (ended) => done(null, ended) }));
+  #survey(groups: Scope): Task<Survey> {
+    return this.#run.wait((done) => this.#host.surveys.run({ groups, onEnd: (ended) => done(null, ended) }));
+  }
+
+  *#findReplicas(isLastPass: boolean): Task<void> {
+    const { root } = this.#host;
+    const survey = yield* this.#survey("all");
+    this.#isLastPass = isLastPass;
+    this.#hasAllReports = hostsOf(root).every((id) => survey.has(id) || isHostDown(root, id));
     this.#replicas = new Map();
     for (const [host, reports] of survey)
       for (const report of reports)
@@ -161,8 +186,16 @@ export class BackupRun {
       name: `#${group}`,
       reason: `this host does not know its name: take the backup on ${hostsText(replicas.map(([host]) => host))}`,
     }));
+    if (this.#doubt !== null) failures.push({ name: "#list", reason: this.#doubt });
     const unrestored = { name: "#restore", reason: "a restore has not finished: take its other groups from its own backup" };
     return list.reservations.restore === null ? failures : [...failures, unrestored];
+  }
+
+  #unlistedIn(earlier: Manifest | null, names: readonly string[]): readonly GroupFailure[] {
+    if (earlier === null || !this.#isLocal) return [];
+    const listed = new Set(names);
+    const reason = "this host does not list it: take the backup on another host, or use a new directory if it was removed";
+    return earlier.groups.filter(({ name }) => !listed.has(name)).map(({ name }) => ({ name, reason }));
   }
 
   /** Looks the name up for every attempt, because a replacement has another number. A group that has been removed is skipped. */
@@ -193,6 +226,7 @@ export class BackupRun {
   #sourcesAmong(replicas: Replicas): readonly MemberId[] {
     const running = replicas.filter(([, { isRunning }]) => isRunning).map(([host]) => host);
     const latest = replicas[0]?.[1];
+    if (this.#isLocal && !this.#isLastPass) return this.#hasAllReports ? running.slice(0, 1) : [];
     if (this.#isLocal || latest === undefined) return running;
     if (!isQuorumOf(latest, (host) => running.includes(host))) {
       const absent = hostsText([...latest.voters, ...latest.votersOutgoing].filter((host) => !running.includes(host)));
@@ -263,6 +297,14 @@ export class BackupRun {
     const message = `the backup in ${this.#disk.location} lacks ${failuresText(missing)}. Fix the cause, and repeat the backup`;
     return new RaftError("failed", message, { outcome: "executed", retry: "now", reason: "groupsFailed", value: missing });
   }
+}
+
+/** `survey` has the other hosts' reports on group 0. */
+function doubtOfList(root: StartedRoot, survey: Survey): string | null {
+  const own = reportOf(root);
+  const ahead = [...survey].filter(([, [report]]) => laterOf(report, own) !== own).map(([host]) => host);
+  if (ahead.length === 0) return refuseLocal(root)?.message ?? null;
+  return `this host's list of groups is out of date: take the backup on ${hostsText(ahead)}`;
 }
 
 /** Without a leader, a host does not know which of its entries are committed, least of all after a restart. */

@@ -55,12 +55,12 @@ export class Run extends Cancellation {
     names: readonly string[],
     maxConcurrent: number,
     body: (name: string) => Task<void>,
-    beforePass?: () => Task<void>,
+    beforePass?: (isLast: boolean) => Task<void>,
   ): Task<readonly GroupFailure[]> {
     const failures = new Map<string, Error>();
     for (let pass = 0, left = names; pass < PASSES && left.length > 0; pass += 1) {
       if (pass > 0) yield* this.pause(PAUSE_TIMEOUTS);
-      if (beforePass !== undefined) yield* beforePass();
+      if (beforePass !== undefined) yield* beforePass(pass === PASSES - 1);
       yield* together(
         left.map((name) => () => this.#attempt(name, body, failures)),
         maxConcurrent,

@@ -4,6 +4,7 @@
  */
 import type { Index, MemberId, Micros } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
+import { GROUP } from "../../log/group-log.js";
 import { type Timer, Timers } from "../../timers.js";
 import type { GroupReport, SurveyNote } from "../../wire/notes.js";
 import { encodeNote, MAX_REPORTS } from "../../wire/payload.js";
@@ -154,7 +155,7 @@ export class GroupSurveys {
   #ownReportOn(group: number): GroupReport | null {
     const closed = this.#host.closedReportOf(group);
     if (closed !== null) return closed;
-    const node = this.#host.nodeOf(group);
+    const node = group === GROUP ? this.#host.root : this.#host.nodeOf(group);
     if (node !== undefined) return reportOf(node);
     const list = listOf(this.#host.root);
     const record = list === "notStarted" || this.#host.startFailureOf(group) === null ? undefined : list.get(group);
