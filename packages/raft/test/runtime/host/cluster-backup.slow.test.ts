@@ -43,8 +43,7 @@ function expectRestored(world: BackupWorld, names = NAMES): void {
 }
 
 /** Returns with a restore that is open, and lacks exactly this group. */
-function lacking(name: string): BackupWorld {
-  const world = new BackupWorld("abc").with(BACKUP);
+function lacking(name: string, world = new BackupWorld("abc").with(BACKUP)): BackupWorld {
   world.onProgress = ({ activity }) => {
     world.vault.before = (kind, path) => (activity === "restoring" && kind === "open" && path === fileOf(name) ? "EIO" : null);
   };
@@ -320,7 +319,8 @@ describe("a restore", () => {
   });
 
   test("is repeated on another host, and never redoes a group that was done", () => {
-    const world = lacking("a");
+    // The second attempt fails too, so the list must remember what the first has done.
+    const world = lacking("a", lacking("a"));
     write(world, "A", 9);
     world.result((done) => world.at("a").host.remove("a/b", {}, done));
     for (const name of "abc") world.restart(name);
