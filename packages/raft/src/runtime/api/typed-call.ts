@@ -29,6 +29,11 @@ export type Command = Uint8Array | TypedCall;
 /** The encoded command is at most this many times as large as a call's `length`, as for an array of `undefined`. */
 export const MAX_EXPANSION = 32;
 
+/** Otherwise, the command must be encoded before its size is checked. */
+export function surelyFits(command: Command, maxBytes: number): boolean {
+  return command.length * MAX_EXPANSION <= maxBytes;
+}
+
 export function bytesOf(command: Command): Uint8Array {
   return command instanceof Uint8Array ? command : command.encode();
 }

@@ -3,7 +3,7 @@ import { invalid } from "../api/given-options.js";
 import type { ProposeOptions, ProposeResult } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { type Command, withCalls } from "../api/typed-call.js";
+import { bytesOf, type Command, surelyFits, withCalls } from "../api/typed-call.js";
 import type { GroupHost } from "../host/group-host.js";
 import type { GroupRecord } from "../host/lifecycle/group-files.js";
 import type { CallRequest } from "../host/routing/call.js";
@@ -81,7 +81,7 @@ export function createRoute<Machine extends StateMachine>(
     rejecting((command, options) =>
       submit(false, command instanceof Uint8Array ? new Uint8Array(command) : command, routeOptionsOf("a route's call", options)),
     ),
-    (command, options) => submit(true, command, options),
+    (command, options) => submit(true, surelyFits(command, root.options.maxEntryBytes) ? command : bytesOf(command), options),
     root.clock,
   );
 

@@ -15,7 +15,7 @@ import { checkAddress, checkName } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Stopwatch } from "../api/time-limit.js";
-import { bytesOf, type Command, MAX_EXPANSION, TypedCall } from "../api/typed-call.js";
+import { bytesOf, type Command, surelyFits, TypedCall } from "../api/typed-call.js";
 import { memberName } from "../member-id.js";
 import type { GroupContext } from "./context.js";
 import { type PendingTransfer, type Transfers, transferRefused } from "./leadership/transfers.js";
@@ -75,7 +75,7 @@ export function submitProposal(
 /** Only a leader can run a call that is not encoded, and the encoding of a large one might exceed `maxEntryBytes`. */
 export function asProposed({ running, options }: RequestTarget, command: Command): Command {
   const isLeader = running?.raft.role === "leader" && running.execution !== null;
-  return isLeader && command.length * MAX_EXPANSION <= options.maxEntryBytes ? command : bytesOf(command);
+  return isLeader && surelyFits(command, options.maxEntryBytes) ? command : bytesOf(command);
 }
 
 /** The reason to refuse a command, or null if it can be accepted. */

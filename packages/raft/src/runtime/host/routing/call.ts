@@ -182,13 +182,14 @@ export class Call implements AttemptOwner {
 
   /**
    * The call has not run, and its group is gone. It passes to a replacement, but to no other successor, which may belong to somebody else.
-   * This host's list
-   * may have lagged, however, so only a majority of the hosts can say that there is no such group. An object is identified by its name
-   * alone, so its call starts over.
+   * This host's list may have lagged, however, so only a majority of the hosts can say that there is no such group. An object is
+   * identified by its name alone, so its call starts over.
    */
   #groupIsRemoved(name: string): void {
     if (this.#kind === "watch") return this.#finish(groupRemoved(name), null);
     this.#step?.cancel();
+    // A watch would wait for the successor to reach the index of a late result.
+    for (const attempt of this.#overdue?.splice(0) ?? []) this.#parts.attempts.withdraw(attempt);
     const { kind } = this.request;
     if (kind !== undefined) return this.#findObject({ name, kind });
     const { root } = this.#parts;

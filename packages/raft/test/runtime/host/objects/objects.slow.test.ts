@@ -1,5 +1,5 @@
 /** The rules of `host.objects`, one scenario each. test/sim/groups/random-objects.slow.test.ts checks them under random faults. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { CommandError, defineMachine, Rejection } from "../../../../src/index.js";
 import { MAX_GROUPS } from "../../../../src/runtime/host/list/capacity.js";
 import { createTestMachine } from "../../../../src/testing.js";
@@ -50,6 +50,15 @@ describe("the first command", () => {
     await expect(assign()).rejects.toThrow(Rejection);
     await world.settled(org("acme").open("t"));
     await expect(assign()).rejects.toThrow(Rejection);
+  });
+
+  test("creates nothing if only its encoding is too large", async () => {
+    const lengths = defineMachine({ version: 1, initial: {}, commands: { open: (_state, text: string) => text.length } });
+    const world = new ObjectHosts("abc", { options: { maxEntryBytes: 4096, objects: { org: lengths } } });
+    const { org } = world.on("a").objects;
+    const call = org("acme").open("\u0001".repeat(1000));
+    await expect(world.settled(call)).rejects.toMatchObject({ code: "tooLarge", outcome: "not-executed" });
+    expect(await world.settled(org.list())).toEqual([]);
   });
 
   test("is not judged by the initial state on a host that has not heard of the object", async () => {
@@ -206,6 +215,28 @@ describe("a removal", () => {
     const opened = world.on(outsider).objects.org("acme", { timeoutMs: 20_000 }).open("u");
     for (const heal of heals) heal();
     expect(await world.settled(opened)).toBe(1);
+  });
+
+  test("keeps a watch of the next object from starting with a late result of the removed one", async () => {
+    const world = new ObjectHosts("abcd", PLACED);
+    for (const ticket of "stuvw") await world.settled(world.on("a").objects.org("acme").open(ticket));
+    const voters = (await world.settled(world.on("a").locate("org/acme")))?.voters ?? [];
+    const outsider = Array.from("abcd").find((name) => !voters.includes(name)) as string;
+    const { routing } = world.at(outsider).host;
+    const delayed: Parameters<typeof routing.received>[] = [];
+    const delay = vi.spyOn(routing, "received").mockImplementation((...note) => void delayed.push(note));
+    const watch = world.on(outsider).objects.org.watch("acme", "tickets");
+    const first = watch.next();
+    await world.pass(100);
+    const { org } = world.on(voters[0] as string).objects;
+    await world.settled(org.remove("acme"));
+    await world.settled(org("acme").open("new"));
+    await world.pass(2500);
+    delay.mockRestore();
+    for (const note of delayed) routing.received(...note);
+    await world.settled(first);
+    const [next] = await world.settled(Promise.all([watch.next(), org("acme").open("newer")]));
+    expect([(await first).value, next.value]).toEqual([["new"], ["new", "newer"]]);
   });
 
   test("makes calls wait until it has finished", async () => {
