@@ -36,15 +36,16 @@ export function raw(length: number): Field<Uint8Array> {
   return { write: (writer, value) => writer.raw(value), read: (reader) => reader.raw(length).slice() };
 }
 
-/** A count u8 followed by the items. `what` names the items in errors. */
+/** A count followed by the items. The count is a u8 if that can hold `max`, and a u32 otherwise. `what` names the items in errors. */
 export function listOf<T>(item: Field<T>, max: number, what: string): Field<readonly T[]> {
+  const length = max <= 0xff ? u8 : u32;
   return {
     write(writer, items) {
-      writer.u8(items.length);
+      length.write(writer, items.length);
       for (const each of items) item.write(writer, each);
     },
     read(reader) {
-      const count = reader.u8();
+      const count = length.read(reader);
       if (count > max) throw new DecodeError(`lists ${count} ${what}, but the limit is ${max}`);
       return Array.from({ length: count }, () => item.read(reader));
     },

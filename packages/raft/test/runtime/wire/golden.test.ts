@@ -107,6 +107,14 @@ const MESSAGES: readonly (readonly [Message, string])[] = [
     { type: "ProposeResponse", term, requestId: 5, firstIndex: 6, entryTerm: 7, refusal: "transferring" },
     "0e02010000070000000000000005000000000000000600000000000000070000000000000004",
   ],
+  [
+    { type: "ProposeRequest", term, requestId: 5, entryType: "session", commands: [data(1)], apart: [0] },
+    "180201000001010000000000000007000000000000000500000000000000010000000100000001",
+  ],
+  [
+    { type: "ProposeResponse", term, requestId: 5, firstIndex: 6, entryTerm: 7, refusal: null, counts: [2, 1] },
+    "1902010000070000000000000005000000000000000600000000000000070000000000000000020000000200000001000000",
+  ],
   [{ type: "TimeoutNow", term }, "0f020100000700000000000000"],
   [{ type: "TransferRequest", term, requestId: 5, target: null }, "1402010000070000000000000005000000000000000000"],
   [
@@ -272,6 +280,17 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
 test.each(MESSAGES)("a message's encoding is stable, and decodes: %o", (message, bytes) => {
   expect(hex(encodeMessage(258, message))).toBe(bytes);
   expect(decodePayload(Buffer.from(bytes, "hex"))).toMatchObject({ ok: true, group: 258, message: { type: message.type } });
+});
+
+test.each([255, 256, 70_000])("a forwarded request and its response can list %i commands", (length) => {
+  const apart = Array.from({ length }, (_, position) => position);
+  const commands = apart.map(() => data(1));
+  const counts = apart.map(() => 1);
+  for (const message of [
+    { type: "ProposeRequest", term, requestId: 5, entryType: "command", commands, apart },
+    { type: "ProposeResponse", term, requestId: 5, firstIndex: 6, entryTerm: 7, refusal: null, counts },
+  ] satisfies Message[])
+    expect(decodePayload(encodeMessage(258, message))).toMatchObject({ ok: true, message });
 });
 
 test.each(NOTES)("a runtime message's encoding is stable, and decodes: %s", (kind, note, bytes) => {

@@ -222,4 +222,12 @@ export const BATCHES: readonly Mutant[] = [
       replace: 'inDoubt && error.reason === "keyReused" ? asUnknown(error)',
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/wire/fields.ts", "wire/golden", [
+    {
+      id: "BT32",
+      title: "the length of a long list is cut to one byte",
+      find: "max <= 0xff ? u8 : u32",
+      replace: "u8",
+    },
+  ]),
 ];
