@@ -47,9 +47,11 @@ export const DISKS: readonly Corruption[] = [
     const [first, ...rest] = record.entries;
     return first === undefined ? null : [{ ...record, entries: [{ ...first, digest: first.digest + 1 }, ...rest] }];
   }),
-  at("persist", "a batch does not reset the log after a snapshot", ["batchIsState"], (record) =>
-    record.logStart === null ? null : [{ ...record, logStart: null }],
-  ),
+  at("persist", "a batch does not reset the log after a snapshot", ["batchIsState"], (record, site) => {
+    // A batch that only rewrites the log, as in a purge, violates no rule of Raft without its reset.
+    const previous = lastOf(site, record.node, ({ type }) => type === "persist" || type === "snapshotInstalled");
+    return previous?.type === "snapshotInstalled" ? [{ ...record, logStart: null }] : null;
+  }),
   at("start", "a restart loses the term", ["restartKeeps"], (record) =>
     record.currentTerm > 0 ? [{ ...record, currentTerm: record.currentTerm - 1, votedFor: null }] : null,
   ),

@@ -16,7 +16,7 @@ import { COMMITMENT, REPLICATION } from "./corruptions-log.js";
 import { READS } from "./corruptions-reads.js";
 import { DISCARDS, REPAIR } from "./corruptions-repair.js";
 import { MEMBERSHIP, oneByOne, rolledBack, throughJoint } from "./membership-traces.js";
-import { around, check, damagingPlan, simulatedTrace, stormyPlan, type Trace } from "./traces.js";
+import { around, check, damagingPlan, simulatedTrace, stormyPlan, type Trace, withMutedLeader } from "./traces.js";
 import { View } from "./view.js";
 
 const seeds = Number(process.env["REFERENCE_SEEDS"] ?? 10);
@@ -25,7 +25,7 @@ const firstSeed = Number(process.env["REFERENCE_FIRST_SEED"] ?? 1);
 describe("the reference model and the core", () => {
   const faults = ["stop", "logTruncated", "snapshotInstalled", "logCompacted", "readConfirmed", "commitAdvanced"];
   it.each([
-    ["all kinds of faults", (seed: number) => stormyPlan(seed), faults],
+    ["all kinds of faults", (seed: number) => withMutedLeader(stormyPlan(seed)), faults],
     ["membership changes", (seed: number) => stormyPlan(seed, 2), [...faults, "configurationChanged"]],
     ["damaged logs", damagingPlan, ["recovered", "entriesRestored"]],
   ])(`agree over ${seeds} simulated clusters with %s`, NO_TIMEOUT, (_name, planOf, expected) => {

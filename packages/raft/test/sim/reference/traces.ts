@@ -12,6 +12,13 @@ export function stormyPlan(seed: number, standby = 0): Plan {
   return withFewRequests(drawPlan(seed, { stormMicros: 10 * SECOND, standby }));
 }
 
+/** Mutes the leader until it is replaced, so that its last entries are truncated. Drawn faults rarely do that. */
+export function withMutedLeader(plan: Plan): Plan {
+  const election = plan.options.electionTimeoutMs * 1000;
+  const mute: Incident = { kind: "lateAnswers", at: 3 * election, node: 0, extra: 0, mutedAfter: 0, lasts: 3 * election };
+  return { ...plan, incidents: [mute, ...plan.incidents] };
+}
+
 /** A run in which disks keep losing entries. The simulator's own plans need dozens of runs for one repair of each kind. */
 export function damagingPlan(seed: number): Plan {
   const stormMicros = 20 * SECOND;

@@ -18,6 +18,17 @@ test.for(Array.from({ length: SEEDS }, (_, offset) => FIRST_SEED + offset))("see
   traces.push(...operator.trace);
 });
 
+// Random sequences rarely get here, because the log of a running replica changes when the others return.
+test("a prepared recovery is dropped if the others elect a leader before the start", { timeout: 60_000 }, () => {
+  // The command or the start may crash, so this takes several seeds.
+  const lines = [1, 2, 3, 4, 5].flatMap((seed) => {
+    const operator = new Operator(seed);
+    operator.play(["stopOthers", "stop", "prepare", "resume", "start"]);
+    return operator.trace;
+  });
+  expect(lines).toContainEqual(expect.stringContaining("so there would be two clusters"));
+});
+
 test
   .skipIf(SEEDS < 20)
   .for([
@@ -26,7 +37,6 @@ test
     "it was cancelled",
     "minutes old",
     "the log has changed",
-    "so there would be two clusters",
     "so a recovery would split it",
     "cannot be recovered in place",
   ])("the seeds reach: %s", (situation) => {

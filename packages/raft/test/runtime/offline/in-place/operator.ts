@@ -98,6 +98,13 @@ export class Operator {
     }
   }
 
+  /** Like `run`, with the given actions on one host. */
+  play(actions: readonly Action[]): void {
+    const host = this.#anyHost();
+    for (const action of actions) this.#act(action, host);
+    this.#write();
+  }
+
   #act(action: Action, host: Host): void {
     this.#write();
     this.trace.push(`${action} ${host.address}`);
