@@ -23,7 +23,8 @@ function summarize(samples) {
   return {
     residentMib: quantile("residentMib", 1),
     descriptors: quantile("descriptors", 0.5),
-    timers: quantile("timers", 0.5),
+    // A host's groups share a timer while their deadlines are close, so the median varies with the load. A leak raises all quantiles.
+    timers: quantile("timers", 0.9),
     listeners: quantile("listeners", 0.5),
     cpuPercent: (100 * span("cpuMs")) / span("at"),
     cpuMsPerRequest: span("cpuMs") / span("requests"),

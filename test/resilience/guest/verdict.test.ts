@@ -65,3 +65,13 @@ test("a half without requests fails, because it predicts nothing", () => {
   const { failures } = judge(runOf({ ...MEMBER, rate: 0 }, MEMBER), runOf(ALONE, ALONE), false);
   expect(failures).toEqual(["no request was served for half of the run"]);
 });
+
+test("timers may be shared for a while, but may not accumulate", () => {
+  const failuresWith = (timersAt: (index: number) => number) => {
+    const run = runOf(MEMBER, MEMBER);
+    const samples = run.samples.map((sample, index) => ({ ...sample, timers: timersAt(index) }));
+    return judge({ ...run, samples }, runOf(ALONE, ALONE), false).failures;
+  };
+  expect(failuresWith((index) => (index < 15 ? 20 : 30))).toEqual([]);
+  expect(failuresWith((index) => 30 + Math.floor(index / 4))).toEqual([expect.stringContaining("timers keeps growing")]);
+});
