@@ -125,7 +125,7 @@ test("on a host, --group selects a group", async () => {
     expect(output).not.toMatch(/[^\P{Cc}\n]/u);
   }
   expect(await run("status --data a --group orders")).toMatch(/^0 .*machine: /s);
-  expect(await run("backup --data a file")).toMatch(/^2 .*add --group/);
+  expect(await run("backup --data a whole")).toMatch(/^0 whole: saved 2 groups/);
   expect(await run("backup --data a --group other file")).toMatch(/^2 .*no group "other"/);
   for (const name of ["orders", ODD, "orders"])
     expect(await run(`backup --data a --group ${name} --keep 1 series`)).toMatch(/^0 /);
