@@ -130,7 +130,7 @@ it("log inspect lists every change in full, or warns that the JSON is too large"
   const entryIn = (json: string) =>
     (JSON.parse(json) as { entries: { index: number; says: string }[] }).entries.find(({ says }) => says.includes("and 3 more"));
   const entry = entryIn((await quorate("log", "inspect", directory, "--json")).out);
-  expect(entry).toMatchObject({ type: "session", changes });
+  expect(entry).toMatchObject({ type: "command", says: expect.stringContaining("session"), changes });
   const { out } = await quorate("log", "inspect", directory, "--changes");
   expect(out.replaceAll(/ +/g, " ")).toContain(changes.map((change) => ` ${entry?.index} change ${change}`).join("\n"));
 

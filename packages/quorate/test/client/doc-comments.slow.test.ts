@@ -24,7 +24,7 @@ import { type CommittedEntry, defineMachine, openRaftHost, openRaftNode, openRep
 import { Rejection, restoreDirectory, withChecksums, writeBackupFile } from "@quorate/raft";
 import { casRegister, checkHistory, type Operation } from "@quorate/raft/check";
 import { simulate } from "@quorate/raft/sim";
-import { createTestCluster, createTestMachine, type TestCluster } from "@quorate/raft/testing";
+import { createTestCluster, createTestHosts, createTestMachine, type TestCluster, type TestHosts } from "@quorate/raft/testing";
 import { writeFile } from "node:fs/promises";
 
 const counter = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state, by: number) => (state.count += by) } });
@@ -49,7 +49,9 @@ type Context = raft.CommandContext<{ expire(state: unknown, id: string): void },
   Pick<raft.RepairContext, "timers" | "events" | "dropEvent" | "emit">;
 type Machine = raft.DefinedMachine<Map<string, number>> & raft.DefinedMachine<{ holds: Set<string> }> & { value: number };
 declare const node: raft.RaftNode<Machine>, session: raft.Session, command: Uint8Array;
-declare const host: raft.RaftHost<Machine>, otherHosts: { name: string; address: string }[];
+type Kinds = { counter: typeof counter; bank: typeof bank; seats: typeof seats };
+declare const host: raft.RaftHost<Machine, Kinds>, otherHosts: { name: string; address: string }[];
+declare const testHosts: TestHosts<Machine, Kinds>, route: raft.GroupRoute<Machine>, request: { id: string };
 declare const cluster: TestCluster<ReturnType<typeof counter>>;
 declare const seatsV2: typeof seats, admin: ReturnType<typeof seats.admin>, handling: raft.EventHandling;
 declare const timer: raft.PendingTimer, event: raft.PendingEvent, oldest: raft.PendingEvent, lastId: typeof timer.id;
@@ -63,7 +65,7 @@ declare const app: { get(path: string, handle: (request: unknown, response: Repl
 `;
 
 /** A call of a function, but not of a method, that opens something. */
-const OPENS = /(?<![.\w])(open[A-Z]\w*|connect|startCluster|createTestCluster)\(/;
+const OPENS = /(?<![.\w])(open[A-Z]\w*|connect|startCluster|createTestCluster|createTestHosts)\(/;
 const ADDRESS = /\d+(\.\d+){3}:\d+/g;
 
 /** Gives an example a directory and loopback ports of its own. */
