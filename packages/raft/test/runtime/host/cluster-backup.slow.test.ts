@@ -182,6 +182,7 @@ describe("a backup", () => {
     expect(() => world.with(new Map()).backUp("a", true)).toThrow(failing(["#list"]));
     expect(() => world.with(earlier).backUp("a", true)).toThrow(failing(["#list", "a"]));
     const next = new BackupWorld("a").with(world.files);
+    expect(() => next.end(next.beginGroup("a", "a"))).toThrow(/only an earlier run.*pass the file .*\.backup$/);
     next.end(next.beginRestore("a", true));
     expect(next.namesAt("a")).toEqual(["a"]);
   });

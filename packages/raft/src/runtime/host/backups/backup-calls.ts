@@ -238,8 +238,15 @@ export class BackupCalls {
     }
     const { groups, missing } = yield* readManifest(disk);
     const saved = groups.find((group) => group.name === name);
-    const why = missing.find((group) => group.name === name)?.reason ?? "check the name in its manifest.json";
-    if (saved === undefined) throw new Refusal(`the backup in ${disk.location} has no group ${shown(name)}: ${why}`);
+    const failure = missing.find((group) => group.name === name)?.reason;
+    if (saved === undefined)
+      throw new Refusal(
+        `the backup in ${disk.location} has no group ${shown(name)}: ${failure ?? "check the name in its manifest.json"}`,
+      );
+    if (failure !== undefined)
+      throw new Refusal(
+        `only an earlier run of the backup has saved ${shown(name)} (${failure}): to restore that older copy, pass the file ${disk.location}/${saved.file}`,
+      );
     yield* verifyGroup(disk, saved);
     return yield* this.restoreFrom(run, backupIn(disk, saved), options, saved.members);
   }
