@@ -1,16 +1,16 @@
-// Saves a data directory and a backup that the current build wrote, as the fixture of its version.
+// Saves the data directories and backups that the current build writes for a server and for hosts, as the fixture of its version.
 // packages/quorate/test/released/data.test.ts opens every such fixture, and expects exactly these keys and revisions.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { freePorts } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
 import { ROOT, run } from "../../test/tools/user-project.mjs";
 import { readManifest } from "../package/files.mjs";
+import { waitFor, writeHosts } from "./host-fixture.mjs";
 
 const QUORATE = join(ROOT, "packages/quorate/dist/cli/main.js");
 const fixture = join(ROOT, `packages/quorate/test/released/${readManifest(ROOT).version}.json`);
@@ -20,17 +20,8 @@ if (existsSync(fixture)) {
 }
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-fixture-"));
-const [directory, backup] = [join(folder, "data"), join(folder, "backup")];
+const [directory, backup, hosts] = [join(folder, "data"), join(folder, "backup"), join(folder, "hosts")];
 const [peer = "", client = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-
-/** @param {string} what @param {() => unknown} condition */
-async function until(what, condition) {
-  const deadline = Date.now() + 60_000;
-  while (!(await condition())) {
-    if (Date.now() > deadline) throw new Error(`timed out waiting for ${what}`);
-    await pause(100);
-  }
-}
 
 /** Kills the server afterwards, so that the test covers recovery. @param {string[]} flags @param {(etcd: Etcd3) => Promise<void>} write */
 async function withServer(flags, write) {
@@ -39,7 +30,7 @@ async function withServer(flags, write) {
   const exited = once(server, "exit");
   const etcd = new Etcd3({ hosts: `http://${client}` });
   try {
-    await until("the server", async () => (await fetch(`http://${client}/readyz`).catch(() => undefined))?.ok);
+    await waitFor("the server", async () => (await fetch(`http://${client}/readyz`).catch(() => undefined))?.ok === true);
     await write(etcd);
   } finally {
     etcd.close();
@@ -54,17 +45,19 @@ async function put(etcd, key, value, ttl) {
   await etcd.put(key).value(value).lease(lease);
 }
 
-const files = () =>
-  readdirSync(directory, { recursive: true, encoding: "utf8" }).filter((path) =>
-    statSync(join(directory, path), { throwIfNoEntry: false })?.isFile(),
+const filesIn = (/** @type {string} */ root) =>
+  readdirSync(root, { recursive: true, encoding: "utf8" }).filter((path) =>
+    statSync(join(root, path), { throwIfNoEntry: false })?.isFile(),
   );
 const packed = (/** @type {string} */ path) => gzipSync(readFileSync(path)).toString("base64");
+const packedDirectory = (/** @type {string} */ root) =>
+  Object.fromEntries(filesIn(root).map((path) => [path, packed(join(root, path))]));
 
 try {
   await withServer(["--snapshot-entries", "20"], async (etcd) => {
     for (let n = 1; n <= 12; n += 1) await put(etcd, `config/${n}`, `value ${n}`, n === 1 ? 3600 : undefined);
     for (let n = 1; n <= 15; n += 1) await put(etcd, "counter", n === 15 ? "fifteen" : String(n));
-    await until("a snapshot", () => files().some((path) => path.endsWith(".snapshot")));
+    await waitFor("a snapshot", () => filesIn(directory).some((path) => path.endsWith(".snapshot")));
   });
   await withServer([], async (etcd) => {
     const success = [await etcd.delete().key("config/3").op(), await etcd.put("after").value("txn").op()];
@@ -74,8 +67,9 @@ try {
     run([process.execPath, QUORATE, "backup", client, backup], folder);
     await put(etcd, "late/5", "5");
   });
-  const stored = Object.fromEntries(files().map((path) => [path, packed(join(directory, path))]));
-  writeFileSync(fixture, `${JSON.stringify({ directory: stored, backup: packed(backup) }, null, 2)}\n`);
+  await writeHosts(hosts, join(folder, "scratch"));
+  const stored = { directory: packedDirectory(directory), backup: packed(backup), hosts: packedDirectory(hosts) };
+  writeFileSync(fixture, `${JSON.stringify(stored, null, 2)}\n`);
   console.log(fixture);
 } finally {
   rmSync(folder, { recursive: true, force: true });

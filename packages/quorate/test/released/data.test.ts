@@ -4,20 +4,24 @@
  * snapshot followed by log entries. Both fixtures have the same keys. In the second, one lease is in the snapshot and one is in
  * the log. scripts/release/fixture.mjs writes the same data as the second, in a file named after the version. A name that also has a commit
  * was written by the build of exactly that commit.
+ *
+ * From 0.14.0 on, a fixture also has the directories of three hosts and two backups of all groups, which
+ * scripts/release/host-fixture.mjs describes.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { restoreDirectory } from "@quorate/raft";
-import { freePorts, unpackDirectory } from "@quorate/test-support";
+import { defineMachine, inspectDirectory, openRaftHost, restoreDirectory } from "@quorate/raft";
+import { freePorts, GENEROUS_MS, present, unpackDirectory } from "@quorate/test-support";
 import { openServer } from "quorate";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../e2e/etcd.js";
 
 interface Stored {
   readonly directory: Readonly<Record<string, string>>;
   readonly backup: string;
+  readonly hosts?: Readonly<Record<string, string>>;
 }
 
 /** The TTL of the lease that each key is attached to. */
@@ -96,4 +100,86 @@ test.each(RELEASES)("a backup of the $release release is restored", async ({ rel
   await expect(check("r", directory, "restored", committed, leases)).rejects.toThrow(/fencing tokens would go backwards/);
   rmSync(join(directory, "restored-as-is"));
   await check("r", directory, "restored", committed, leases);
+});
+
+const LONG_NAME = "é".repeat(127);
+const PATIENT = { timeoutMs: GENEROUS_MS };
+const VALUES = [
+  [undefined, null, false, true, 7, -0.5, "text", 2n ** 70n],
+  [{ a: 1 }, Object.assign(Object.create(null), { b: 2 }), new Map([[1, "one"]]), new Set(["x"])],
+  [new Date(86_400_000), Uint8Array.of(1, 2), Buffer.of(3)],
+];
+const notes = defineMachine({
+  version: 1,
+  initial: [] as unknown[],
+  commands: { add: (state, note: unknown) => state.push(note) },
+  queries: { all: (state) => state },
+});
+
+function unpackHosts({ hosts = {} }: Stored): string {
+  const root = mkdtempSync(join(folder, "hosts-"));
+  unpackDirectory(hosts, root);
+  return root;
+}
+
+async function openHosts(root: string, names: readonly string[]) {
+  const ports = await freePorts(names.length);
+  const cluster = names.map((name, index) => ({ name, address: `127.0.0.1:${ports[index]}` }));
+  const hosts = await Promise.all(
+    names.map(async (id) => {
+      const host = await openRaftHost({ id, cluster, directory: join(root, id), stateMachine: notes, objects: { notes } });
+      onTestFinished(() => host.close({ handOver: false }));
+      return host;
+    }),
+  );
+  await expect.poll(() => hosts.every((host) => host.readiness().ready)).toBe(true);
+  return { hosts, cluster };
+}
+
+describe.each(RELEASES.filter(({ stored }) => stored.hosts !== undefined))("the hosts of release $release", ({ stored }) => {
+  test("have a purge record, a stopped group and a tombstone", async () => {
+    expect(Object.keys(stored.hosts ?? {})).toEqual(expect.arrayContaining(["a/purged", "b/groups/stopped"]));
+    const { groups } = await inspectDirectory(join(unpackHosts(stored), "b"));
+    expect(groups.filter(({ isDeleted }) => isDeleted).map(({ name }) => name)).toEqual(["moved"]);
+  });
+
+  test("have the same state in snapshots and in the log, and continue their restore and removal", async () => {
+    const root = unpackHosts(stored);
+    const { hosts, cluster } = await openHosts(root, ["a", "b", "c"]);
+    const a = present(hosts[0], "host a");
+
+    for (const [index, host] of hosts.entries()) {
+      const ada = present(host.group("notes/ada") ?? undefined, "object");
+      // Only the leader looks up a key.
+      const to = "abc".charAt(index);
+      await expect.poll(() => ada.transferLeadership({ to }).then(() => ada.status().role)).toBe("leader");
+      expect(await host.objects.notes("ada", { ...PATIENT, key: "before" }).add("in the backup")).toBe(1);
+      expect(await host.objects.notes("ada", { ...PATIENT, key: "after" }).add(VALUES)).toBe(2);
+      expect(await notes.at(ada, PATIENT).all()).toStrictEqual(["in the backup", VALUES]);
+      const admin = host.objects.notes.admin("ada", PATIENT);
+      expect(await admin.timers()).toMatchObject([{ command: "add", args: ["later"] }]);
+      expect(await admin.events()).toMatchObject([{ name: "planned", payload: "later" }]);
+      expect(await notes.at(present(host.group(LONG_NAME) ?? undefined, "group"), PATIENT).all()).toEqual(["long"]);
+      expect(await notes.at(host.route("moved"), PATIENT).all()).toEqual(["shared", "shared", "shared"]);
+      expect(await host.restore(join(root, "first"))).toMatchObject({ groups: 2, restored: 0 });
+    }
+
+    expect(await a.restore(join(root, "second"))).toMatchObject({ groups: 2, restored: 1 });
+    for (const host of hosts) expect(await host.objects.notes.list(PATIENT)).toEqual(["ada", "bob", "eve"]);
+    for (const name of ["bob", "eve"]) expect(await a.objects.notes(name, PATIENT).all()).toEqual([name]);
+    expect(await notes.at(await a.createGroup("leaving", PATIENT), PATIENT).all()).toEqual([]);
+
+    await present(a.group("moved") ?? undefined, "group").membership.add(cluster.slice(1, 2), PATIENT);
+    const returned = present(hosts[1]?.group("moved") ?? undefined, "former member");
+    expect(await notes.at(returned, PATIENT).all()).toEqual(["shared", "shared", "shared"]);
+  });
+
+  test("have a backup of all groups that a new host restores", async () => {
+    const root = unpackHosts(stored);
+    const host = present((await openHosts(root, ["new"])).hosts[0], "host");
+    expect(await host.restore(join(root, "first"))).toEqual({ groups: 2, restored: 2, removed: [], skipped: [] });
+    expect(await host.objects.notes("ada", { ...PATIENT, key: "before" }).add("in the backup")).toBe(1);
+    expect(await host.objects.notes("ada", PATIENT).all()).toEqual(["in the backup"]);
+    expect(await notes.at(host.route(LONG_NAME), PATIENT).all()).toEqual(["long"]);
+  });
 });

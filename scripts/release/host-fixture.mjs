@@ -1,0 +1,120 @@
+// Writes the data of three hosts, and two backups of all groups. packages/quorate/test/released/data.test.ts expects exactly this data.
+import assert from "node:assert/strict";
+import { existsSync, readdirSync, readFileSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { defineMachine, openRaftHost } from "@quorate/raft";
+import { freePorts, GENEROUS_MS, until } from "@quorate/test-support";
+
+const LONG_NAME = "é".repeat(127);
+const PATIENT = { timeoutMs: GENEROUS_MS };
+const CENTURY_MS = 100 * 365 * 86_400_000;
+
+const notes = defineMachine({
+  version: 1,
+  initial: /** @type {unknown[]} */ ([]),
+  events: /** @type {{ planned: string }} */ ({}),
+  commands: {
+    add: (state, /** @type {unknown} */ note) => state.push(note),
+    /** @param {unknown[]} _state @param {string} note @returns {void} */
+    plan(_state, note) {
+      this.after(CENTURY_MS, "add", note);
+      this.emit("planned", note);
+    },
+  },
+});
+
+/** One value of each type that a binary batch entry can hold. */
+const VALUES = [
+  [undefined, null, false, true, 7, -0.5, "text", 2n ** 70n],
+  [{ a: 1 }, Object.assign(Object.create(null), { b: 2 }), new Map([[1, "one"]]), new Set(["x"])],
+  [new Date(86_400_000), Uint8Array.of(1, 2), Buffer.of(3)],
+];
+
+/** @param {string} what @param {() => boolean | Promise<boolean>} condition */
+export const waitFor = (what, condition) => until(condition, () => what, GENEROUS_MS, 100);
+
+/** Resolves with a function that opens one of these hosts. @param {string} folder @param {readonly string[]} names */
+async function clusterIn(folder, names) {
+  const ports = await freePorts(names.length);
+  const cluster = names.map((name, index) => ({ name, address: `127.0.0.1:${ports[index]}` }));
+  /** @param {string} id @param {{ purgePeriodMs?: number }} [options] */
+  return (id, options) =>
+    openRaftHost({ id, cluster, directory: join(folder, id), stateMachine: notes, objects: { notes }, ...options });
+}
+
+/** @param {string} folder @param {string} first @param {string} second */
+async function writeBackups(folder, first, second) {
+  const host = await (await clusterIn(folder, ["source"]))("source");
+  try {
+    await host.objects.notes("ada", { ...PATIENT, key: "before" }).add("in the backup");
+    await notes.client(await host.createGroup(LONG_NAME, PATIENT), PATIENT).add("long");
+    await host.backup(first);
+    for (const name of ["notes/ada", LONG_NAME]) await host.removeGroup(name, PATIENT);
+    for (const name of ["bob", "eve"]) await host.objects.notes(name, PATIENT).add(name);
+    await host.backup(second);
+  } finally {
+    await host.close();
+  }
+}
+
+/**
+ * Restores every group but notes/eve, whose file disappears once it has been verified.
+ * @param {Pick<import("@quorate/raft").RaftHost, "restore">} host @param {string} backup
+ */
+async function leaveRestoreOpen(host, backup) {
+  /** @type {unknown} */
+  const manifest = JSON.parse(readFileSync(join(backup, "manifest.json"), "utf8"));
+  const { groups } = /** @type {{ groups: { name: string, file: string }[] }} */ (manifest);
+  const file = join(backup, groups.find(({ name }) => name === "notes/eve")?.file ?? "");
+  const restoring = host.restore(backup, {
+    onProgress: ({ activity }) => activity === "restoring" && existsSync(file) && renameSync(file, `${file}.hidden`),
+  });
+  await assert.rejects(restoring, { reason: "groupsFailed" });
+  renameSync(`${file}.hidden`, file);
+}
+
+/** A former member's group file has format 3, which follows the magic number. @param {string} groups */
+const hasTombstone = (groups) =>
+  readdirSync(groups).some((name) => name.endsWith(".group") && readFileSync(join(groups, name)).readUInt16LE(4) === 3);
+
+/**
+ * Host a purges last, so it has everything in snapshots, while b and c have the same data in their logs.
+ * @param {string} folder receives the directories a, b and c, and the backups first and second
+ * @param {string} scratch
+ */
+export async function writeHosts(folder, scratch) {
+  const [first, second] = [join(folder, "first"), join(folder, "second")];
+  await writeBackups(scratch, first, second);
+
+  const open = await clusterIn(folder, ["a", "b", "c"]);
+  const [a, b, c] = await Promise.all([open("a"), open("b"), open("c")]);
+  const hosts = [a, b, c];
+  try {
+    await waitFor("the hosts", () => hosts.every((host) => host.readiness().ready));
+    await a.restore(first);
+    await a.objects.notes("ada", { ...PATIENT, key: "after" }).add(VALUES);
+    await a.objects.notes("ada", PATIENT).plan("later");
+
+    const moved = await a.createGroup("moved", { ...PATIENT, members: ["a", "b"] });
+    const client = notes.client(moved, { ...PATIENT, session: await moved.openSession(PATIENT) });
+    await Promise.all([1, 2, 3].map(() => client.add("shared")));
+    await moved.membership.remove("b", PATIENT);
+    await waitFor("the tombstone", () => hasTombstone(join(folder, "b", "groups")));
+
+    await notes.client(await c.createGroup("leaving", { ...PATIENT, members: ["c"] }), PATIENT).add("removed");
+    await leaveRestoreOpen(a, second);
+
+    // The removal cannot finish while the group's only voter is down.
+    await c.close();
+    await assert.rejects(a.removeGroup("leaving", { timeoutMs: 3000 }), { outcome: "unknown" });
+
+    await a.close();
+    hosts.push(await open("a", { purgePeriodMs: 1000 }));
+    const record = join(folder, "a", "purged");
+    await waitFor("the purge record", () => existsSync(record));
+    const before = readFileSync(record, "utf8");
+    await waitFor("a purge", () => readFileSync(record, "utf8") !== before);
+  } finally {
+    await Promise.all(hosts.map((host) => host.close({ handOver: false })));
+  }
+}
