@@ -34,6 +34,7 @@ it("the guide's example history gives the documented output and exit code", () =
   }
 });
 
-it("the guide lists every model", () => {
-  for (const name of MODEL_NAMES) expect(DOCS).toContain(`| \`${name}\` |`);
+it("the reference lists every model", () => {
+  const page = readFileSync(new URL("../../../../docs/reference/histories.md", import.meta.url), "utf8");
+  for (const name of MODEL_NAMES) expect(page).toContain(`| \`${name}\` |`);
 });
