@@ -55,7 +55,7 @@ export async function restoreCluster(command: Command<"restoreCluster">, host: O
   const lines = [
     ...skipped.map((failure) => `skipped ${lineOf(failure)}`),
     ...removed.map(
-      (name) => `${printable(JSON.stringify(name))} has been removed since, or was skipped: quorate group restore brings it back`,
+      (name) => `${printable(JSON.stringify(name))} has been removed since: quorate group restore brings it back`,
     ),
     `${file}: restored ${countOf(groups)}${earlier}`,
   ];

@@ -1,5 +1,6 @@
 /** Backups and restores of all groups, and replacements of one. test/sim/groups/random-restores.ts adds random faults. */
 import { describe, expect, test, vi } from "vitest";
+import type { Group } from "../../../src/runtime/group/group.js";
 import { encodeManifest, MANIFEST, type Manifest } from "../../../src/runtime/host/backups/manifest.js";
 import { encodeMark, encodeUnmark, GroupList } from "../../../src/runtime/host/list/group-list.js";
 import { encodePublish, encodeReserve } from "../../../src/runtime/host/list/reservations.js";
@@ -182,7 +183,7 @@ describe("a backup", () => {
     expect(() => world.with(new Map()).backUp("a", true)).toThrow(failing(["#list"]));
     expect(() => world.with(earlier).backUp("a", true)).toThrow(failing(["#list", "a"]));
     const next = new BackupWorld("a").with(world.files);
-    expect(() => next.end(next.beginGroup("a", "a"))).toThrow(/only an earlier run.*pass the file .*\.backup$/);
+    expect(() => next.end(next.beginGroup("a", "a"))).toThrow(/only an older copy.*pass the file .*\.backup$/);
     next.end(next.beginRestore("a", true));
     expect(next.namesAt("a")).toEqual(["a"]);
   });
@@ -201,7 +202,8 @@ describe("a backup", () => {
     expect(() => world.backUp("b", true)).toThrow(failing(["lost"]));
   });
 
-  test("with local, does not settle for a stale replica because of one failure", () => {
+  /** Only a and b survive, and a lacks the second write to g. */
+  function unevenSurvivors(): BackupWorld {
     const world = new BackupWorld("abcde", "", UNPLACED);
     world.create("a", "g");
     write(world, "g", 1);
@@ -213,11 +215,29 @@ describe("a backup", () => {
     world.run(5000);
     world.restart("a");
     world.run(3000);
+    return world;
+  }
+
+  test("with local, does not settle for a stale replica because of one failure", () => {
+    const world = unevenSurvivors();
     const node = world.node("b", "g");
     vi.spyOn(node, "openBackup").mockImplementationOnce((_takenAt, done) => done(new Error("EMFILE"), null));
     const next = new BackupWorld("a").with(world.backUp("b", true));
     next.end(next.beginRestore("a"));
     expect(next.valuesOf("g")).toEqual([1, 2]);
+  });
+
+  test.each<[string, (node: Group) => void]>([
+    ["has failed", (node) => node.fail("a bug")],
+    ["cannot be read", (node) => vi.spyOn(node, "openBackup").mockImplementation((_at, done) => done(new Error("EIO"), null))],
+  ])("with local, saves an older replica if the newest %s, but is incomplete", (_title, damage) => {
+    const world = unevenSurvivors();
+    damage(world.node("b", "g"));
+    expect(() => world.backUp("b", true)).toThrow(/"g".*the replica on b has a newer log than the one on a/);
+    const next = new BackupWorld("a").with(world.files);
+    expect(() => next.end(next.beginRestore("a"))).toThrow(failing(["g"]));
+    next.end(next.beginRestore("a", true));
+    expect(next.valuesOf("g")).toEqual([1]);
   });
 });
 
@@ -331,6 +351,40 @@ describe("a restore", () => {
     expectRestored(world, ["a"]);
   });
 
+  test("that is repeated checks that the groups of earlier calls serve", () => {
+    const world = new BackupWorld("abc", "", UNPLACED);
+    lacking("a", world.with(BACKUP));
+    world.move("a", "A", { remove: "ab" });
+    world.node("c", "A").fail("a bug");
+    // The first call finishes the restore, and the second finds it finished.
+    for (const via of "ac") expect(() => world.end(world.beginRestore(via))).toThrow(failing(["A"]));
+    world.restart("c");
+    world.run(3000);
+    expect(world.end(world.beginRestore("a")).restored).toBe(0);
+  });
+
+  test("that is repeated finds a group that has left all its initial voters", () => {
+    const world = new BackupWorld("abc", "", UNPLACED);
+    world.create("a", "g", ["b"]);
+    world.backUp();
+    world.result((done) => world.at("a").host.remove("g", {}, done));
+    world.end(world.beginRestore("a"));
+    world.move("b", "g", { add: "c", remove: "b" });
+    world.run(30_000);
+    expect(world.end(world.beginRestore("a"))).toMatchObject({ groups: 1, restored: 0 });
+  });
+
+  test("never counts a group that force has skipped, even if a client has created it since", () => {
+    const damaged = new Map(BACKUP);
+    damaged.delete(fileOf("a"));
+    const world = new BackupWorld("abc").with(damaged);
+    const partial = { groups: 6, removed: [], skipped: [{ name: "a" }] };
+    for (const restored of [6, 0]) expect(world.end(world.beginRestore("a", true))).toMatchObject({ ...partial, restored });
+    world.create("a", "a");
+    expect(() => world.with(BACKUP).end(world.beginRestore("b"))).toThrow(failing(["a"]));
+    expect(world.end(world.beginRestore("b", true))).toMatchObject(partial);
+  });
+
   test("completes after its host was killed at any step", () => {
     const files = filled("a", NAMES.slice(0, 2)).backUp();
     for (let step = 0, wasCut = true; wasCut; step += 3) {
@@ -380,7 +434,7 @@ describe("a restore", () => {
     const expectCopy = (): void => {
       const [list, copy] = [world.listAt("b"), new GroupList()];
       for (const chunk of list.snapshot()) copy.restore(chunk);
-      const [before, after] = [list, copy].map(({ reservations: { all, restore, finished } }) => [[...all], restore, finished]);
+      const [before, after] = [list, copy].map(({ reservations: each }) => [[...each.all], each.restore, each.finished, each.finishedParts]);
       expect(after).toEqual(before);
     };
     expectCopy();
@@ -489,6 +543,14 @@ describe("a replacement", () => {
     const { world, via } = stuck();
     world.end(world.beginGroup(via, "g", { replace: true, force: true }));
     expect(world.valuesOf("g")).toEqual([0]);
+  });
+
+  test.each([false, true])("that waits for its name is removed by a removal of that name (force: %s)", (force) => {
+    const { world, via, lost } = stuck();
+    if (!force) world.restart(lost.charAt(0));
+    expect(world.listAt(via).reservations.replacements).toHaveLength(1);
+    world.result((done) => world.at(via).host.remove("g", { force, timeoutMs: 20_000 }, done));
+    expect([world.listAt(via).isTaken("g"), world.listAt(via).reservations.replacements]).toEqual([false, []]);
   });
 
   test("that waits for its name releases none of its hosts", () => {

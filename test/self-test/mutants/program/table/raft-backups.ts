@@ -80,8 +80,8 @@ export const HOST_BACKUPS: readonly Mutant[] = [
     {
       id: "BU11",
       title: "a repeated backup deletes a group that it cannot save again",
-      find: "[...this.#saved, ...kept]",
-      replace: "[...this.#saved, ...kept.slice(kept.length)]",
+      find: "...kept, ...this.#saved]",
+      replace: "...kept.slice(kept.length), ...this.#saved]",
       caughtBy: { file: CLUSTER, test: "names the groups that it lacks" },
     },
     {
@@ -122,16 +122,41 @@ export const HOST_BACKUPS: readonly Mutant[] = [
     {
       id: "BU27",
       title: "a local backup trusts a list that is older than another survivor's",
-      find: "ahead.length === 0",
-      replace: "ahead.length >= 0",
+      find: "if (ahead.length === 0) return refuseLocal",
+      replace: "if (ahead.length >= 0) return refuseLocal",
       caughtBy: { file: CLUSTER, test: "is incomplete if another survivor lists" },
     },
     {
       id: "BU28",
-      title: "a local backup turns to a stale replica at the first failure",
-      find: "running.slice(0, 1)",
-      replace: "running",
-      caughtBy: { file: CLUSTER, test: "does not settle for a stale replica" },
+      title: "a local backup of a stale replica passes for complete",
+      find: "this.#isLocal ? hostsAheadOf(host, replicas) : []",
+      replace: "this.#isLocal ? hostsAheadOf(host, []) : []",
+      caughtBy: { file: CLUSTER, test: "saves an older replica if the newest" },
+    },
+  ]),
+  ...bugsIn(`${HOST}/backups/backup-calls.ts`, CLUSTER, [
+    {
+      id: "BU29",
+      title: "a group that was skipped counts as restored",
+      find: "list.reservations.finishedParts.has(position)",
+      replace: "list.reservations.finishedParts.size >= 0 * position",
+      caughtBy: { file: CLUSTER, test: "never counts a group that force has skipped" },
+    },
+    {
+      id: "BU30",
+      title: "a repeated restore succeeds although a group of an earlier call does not serve",
+      find: "this.#awaitAll(run, done, records)",
+      replace: "this.#awaitAll(run, [...records.keys()], records)",
+      caughtBy: { file: CLUSTER, test: "checks that the groups of earlier calls serve" },
+    },
+  ]),
+  ...bugsIn(`${HOST}/list/group-calls.ts`, CLUSTER, [
+    {
+      id: "BU31",
+      title: "a removal succeeds, but leaves the replacement that was waiting for the name",
+      find: "successor.group > index",
+      replace: "successor.group > 0 * index",
+      caughtBy: { file: CLUSTER, test: "is removed by a removal of that name" },
     },
   ]),
   ...bugsIn(`${HOST}/backups/manifest.ts`, CLUSTER, [

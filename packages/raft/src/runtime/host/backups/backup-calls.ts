@@ -5,6 +5,7 @@
  * 2. It opens the restore in the group list (../list/reservations.ts), so that nobody else can create groups.
  * 3. It restores the groups that are not done, a few at a time (group-restorer.ts).
  * 4. If all are done, it finishes the restore. Otherwise the restore stays open, and protects the names that are missing.
+ * 5. It checks that all groups serve, including those of earlier calls.
  */
 import { RaftError } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
@@ -40,6 +41,10 @@ import { Run } from "./run.js";
 import { CHUNK_BYTES } from "./transfers.js";
 
 const MAX_CONCURRENT = 16;
+const GIVEN_UP = "an earlier call with force has skipped it: restore it with restoreGroup and replace (--replace)";
+
+/** By name. */
+type Restored = ReadonlyMap<string, GroupRecord>;
 
 /** The result of `host.restore`. */
 export interface ClusterRestore {
@@ -47,9 +52,9 @@ export interface ClusterRestore {
   readonly groups: number;
   /** How many of them this call has restored. Earlier calls have restored the others. */
   readonly restored: number;
-  /** The groups that the cluster lacks, because they have been removed since, or because an earlier call with `force` has skipped them. */
+  /** The groups that the cluster lacks, because they have been removed since. */
   readonly removed: readonly string[];
-  /** With `force`, the groups that were given up, because the backup lacks them or their files are damaged. */
+  /** With `force`, the groups that were given up, because the backup lacks them or their files were damaged. */
   readonly skipped: readonly GroupFailure[];
 }
 
@@ -129,21 +134,31 @@ export class BackupCalls {
       const manifest = yield* readManifest(disk);
       const skipped = yield* verifyGroups(disk, manifest, run.report);
       if (skipped.length > 0 && !force) throw incomplete(disk, skipped);
-      // An earlier run of the backup may have saved a group that is missing from the last one.
+      // The backup may have an older copy of a group that it lists as missing.
       const unusable = new Set(skipped.slice(manifest.missing.length).map(({ name }) => name));
       const usable = manifest.groups.filter(({ name }) => !unusable.has(name));
-      const restored = yield* this.#restoreAll(run, disk, manifest, usable);
+      const records = yield* this.#restoreAll(run, disk, manifest, usable);
       const list = listOf(started(this.#host.root));
-      const removed = usable.filter(({ name }) => !list.isTaken(name)).map(({ name }) => name);
-      const present = new Set(usable.map(({ name }) => name));
-      return { groups: usable.length, restored, removed, skipped: skipped.filter(({ name }) => !present.has(name)) };
+      // A name proves nothing, because a client may have created a group that an earlier call has skipped.
+      const done = manifest.groups.filter((_, position) => list.reservations.finishedParts.has(position)).map(({ name }) => name);
+      const isDone = new Set(done);
+      const givenUp = usable.filter(({ name }) => !isDone.has(name)).map(({ name }) => ({ name, reason: GIVEN_UP }));
+      if (givenUp.length > 0 && !force)
+        throw groupsFailed(`the restore has finished without ${failuresText(givenUp)}`, givenUp, "executed");
+      yield* this.#awaitAll(run, done, records);
+      return {
+        groups: done.length,
+        restored: records.size,
+        removed: done.filter((name) => !list.isTaken(name)),
+        skipped: [...skipped.filter(({ name }) => !isDone.has(name)), ...givenUp],
+      };
     } finally {
       this.#isRestoring = false;
     }
   }
 
-  /** Returns how many groups it has restored. */
-  *#restoreAll(run: Run, disk: Disk, manifest: StoredManifest, usable: readonly SavedGroup[]): Task<number> {
+  /** Returns the groups that this call has restored, once the restore has finished. */
+  *#restoreAll(run: Run, disk: Disk, manifest: StoredManifest, usable: readonly SavedGroup[]): Task<Restored> {
     const restorer = this.#restorer;
     const backup = manifest.checksum;
     const list = yield* restorer.prepare(run);
@@ -160,7 +175,7 @@ export class BackupCalls {
       encodeOpenRestore({ backup, owner: started(this.#host.root).running.raft.id }),
     );
     if (outcome === "restoring") throw restoreIsOpen();
-    if (outcome === "exists") return 0;
+    if (outcome === "exists") return new Map();
     run.begin("restoring", usable.length, usable.length - left.size);
     const records = new Map<string, GroupRecord>();
     const restoreOne = function* (this: BackupCalls, name: string): Task<void> {
@@ -178,12 +193,26 @@ export class BackupCalls {
         "unknown",
       );
     if ((yield* restorer.propose(run, encodeFinishRestore(backup))).outcome !== "recorded") throw takenOver();
-    run.begin("starting", records.size);
-    const silent = yield* run.forEach([...records.keys()], MAX_CONCURRENT, (name) =>
-      restorer.awaitService(run, records.get(name) as GroupRecord),
-    );
+    return records;
+  }
+
+  *#awaitAll(run: Run, names: readonly string[], records: Restored): Task<void> {
+    run.begin("starting", names.length);
+    const silent = yield* run.forEach(names, MAX_CONCURRENT, (name) => {
+      const record = records.get(name);
+      return record === undefined ? this.#awaitEarlier(run, name) : this.#restorer.awaitService(run, record);
+    });
     if (silent.length > 0) throw groupsFailed(`the restore has finished, but check ${failuresText(silent)}`, silent, "executed");
-    return records.size;
+  }
+
+  /** A group of an earlier call may have moved, or have been removed. */
+  *#awaitEarlier(run: Run, name: string): Task<void> {
+    const { root, locator } = this.#host;
+    const record = listOf(started(root)).find(name);
+    if (record === null) return;
+    const { voters } = yield* run.wait<GroupLocation>((done) => locator.locate(record, true, done));
+    const hosts = hostsOf(root).filter((id) => voters.includes(memberName(id)));
+    yield* this.#restorer.awaitService(run, record, hosts);
   }
 
   /** Once the restore is open, a name that exists fails only its own group, and the operator can remove it without a race. */
@@ -245,7 +274,7 @@ export class BackupCalls {
       );
     if (failure !== undefined)
       throw new Refusal(
-        `only an earlier run of the backup has saved ${shown(name)} (${failure}): to restore that older copy, pass the file ${disk.location}/${saved.file}`,
+        `the backup has only an older copy of ${shown(name)} (${failure}): to restore that copy, pass the file ${disk.location}/${saved.file}`,
       );
     yield* verifyGroup(disk, saved);
     return yield* this.restoreFrom(run, backupIn(disk, saved), options, saved.members);
@@ -307,8 +336,8 @@ function backupIn(disk: Disk, { name, kind, file, checksum }: SavedGroup): Group
 }
 
 /** A repetition of a finished restore does nothing. If no group is left, the caller rather wants the data back. */
-function refuseIfAllAreGone(list: GroupList, groups: readonly SavedGroup[]): 0 {
-  if (groups.length === 0 || groups.some(({ name }) => list.isTaken(name))) return 0;
+function refuseIfAllAreGone(list: GroupList, groups: readonly SavedGroup[]): Restored {
+  if (groups.length === 0 || groups.some(({ name }) => list.isTaken(name))) return new Map();
   throw refused(
     "invalidArgument",
     "this backup was already restored here, and all its groups have been removed since: to restore it again, first call host.cancelRestore (quorate restore --cancel)",

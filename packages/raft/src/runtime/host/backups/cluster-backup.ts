@@ -4,8 +4,9 @@
  * 1. The backup has every write that was acknowledged before it began, or names the groups that it lacks. So it reads the group list
  *    linearizably, and a repetition saves every group again.
  * 2. A complete backup is never overwritten. A repetition of an incomplete one keeps the earlier file of a group that it cannot save.
- * 3. A local backup needs no quorum. It takes each group from the running replica with the most up-to-date log, and from another one
- *    only in its last pass. It is incomplete if this host's list may lack groups, and never takes a group's absence for its removal.
+ * 3. A local backup needs no quorum. It takes each group from the replica with the most up-to-date log. Its last pass settles for an
+ *    older one, and then lists the group as missing too. It is incomplete if this host's list may lack groups, and never takes a group's
+ *    absence for its removal.
  */
 import type { MemberId } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
@@ -82,6 +83,8 @@ export class BackupRun {
   #files = 0;
   #replicas = new Map<number, [MemberId, GroupReport][]>();
   readonly #saved: SavedGroup[] = [];
+  /** The copies from stale replicas, by name. */
+  readonly #stale = new Map<string, SavedGroup>();
   /** Only for a local backup: the list at the end of this host's log. */
   #logged: GroupList | null = null;
   /** Why that list may lack groups. */
@@ -123,7 +126,9 @@ export class BackupRun {
       const missing = [...failures, ...this.#unknownGroups(), ...this.#unlistedIn(earlier, names)];
       const lacking = new Set(missing.map(({ name }) => name));
       const kept = earlier?.groups.filter(({ name }) => lacking.has(name)) ?? [];
-      manifest = { cluster, takenAt, groups: [...this.#saved, ...kept].sort((a, b) => (a.name < b.name ? -1 : 1)), missing };
+      // A name has one file, and the last one counts.
+      const files = new Map([...this.#stale.values(), ...kept, ...this.#saved].map((each) => [each.name, each]));
+      manifest = { cluster, takenAt, groups: [...files.values()].sort((a, b) => (a.name < b.name ? -1 : 1)), missing };
       yield* this.#prepare(manifest, earlier);
     } catch (error) {
       yield* this.#removeFiles((file) => file.startsWith(this.#prefix));
@@ -212,7 +217,15 @@ export class BackupRun {
     let failure = null as Error | null;
     for (const host of this.#sourcesAmong(replicas))
       try {
-        return void this.#saved.push({ ...(yield* this.#fetch(record, host)), members: this.#membersAmong(replicas) });
+        const saved = { ...(yield* this.#fetch(record, host)), members: this.#membersAmong(replicas) };
+        const ahead = this.#isLocal ? hostsAheadOf(host, replicas) : [];
+        if (ahead.length === 0) return void this.#saved.push(saved);
+        this.#stale.set(name, saved);
+        const why = failure?.message ?? "it is not running";
+        failure = new Error(
+          `the replica on ${hostsText(ahead)} has a newer log than the one on ${memberName(host)}, but cannot be saved (${why}): restart its host`,
+        );
+        break;
       } catch (error) {
         // The directory would fail for every other group too.
         if (error instanceof DiskError) this.#run.cancel(error);
@@ -226,7 +239,8 @@ export class BackupRun {
   #sourcesAmong(replicas: Replicas): readonly MemberId[] {
     const running = replicas.filter(([, { isRunning }]) => isRunning).map(([host]) => host);
     const latest = replicas[0]?.[1];
-    if (this.#isLocal && !this.#isLastPass) return this.#hasAllReports ? running.slice(0, 1) : [];
+    if (this.#isLocal && !this.#isLastPass)
+      return running.filter((host) => this.#hasAllReports && hostsAheadOf(host, replicas).length === 0);
     if (this.#isLocal || latest === undefined) return running;
     if (!isQuorumOf(latest, (host) => running.includes(host))) {
       const absent = hostsText([...latest.voters, ...latest.votersOutgoing].filter((host) => !running.includes(host)));
@@ -297,6 +311,11 @@ export class BackupRun {
     const message = `the backup in ${this.#disk.location} lacks ${failuresText(missing)}. Fix the cause, and repeat the backup`;
     return new RaftError("failed", message, { outcome: "executed", retry: "now", reason: "groupsFailed", value: missing });
   }
+}
+
+function hostsAheadOf(host: MemberId, replicas: Replicas): readonly MemberId[] {
+  const own = replicas.find(([id]) => id === host)?.[1];
+  return replicas.filter(([, report]) => own === undefined || laterOf(report, own) !== own).map(([id]) => id);
 }
 
 /** `survey` has the other hosts' reports on group 0. */

@@ -200,11 +200,11 @@ export class GroupRestorer {
     return run.wait((done) => calls.finishRemoval({ name, group }, force, expiresAt, done));
   }
 
-  /** Returns once one of the group's initial voters has served a read, or the group has been removed. */
-  *awaitService(run: Run, { group, name, founding }: GroupRecord): Task<void> {
+  /** Returns once one of the voters has served a read, or the group has been removed. */
+  *awaitService(run: Run, { group, name, founding }: GroupRecord, voters = founding.voters): Task<void> {
     let failure: Error | null = null;
     const own = ownIdOf(this.#parts.root);
-    for (const id of founding.voters.toSorted((a, b) => Number(b === own) - Number(a === own))) {
+    for (const id of voters.toSorted((a, b) => Number(b === own) - Number(a === own))) {
       const transfer = this.#parts.transfers.open(id, "serve", group, run);
       try {
         return void (yield* transfer.exchange());
@@ -214,7 +214,7 @@ export class GroupRestorer {
         transfer.close();
       }
     }
-    const message = `the group ${shown(name)} was restored, but does not serve yet: ${failure?.message}`;
+    const message = `the group ${shown(name)} was restored, but does not serve yet: ${failure?.message ?? "none of its voters can serve"}`;
     throw new RaftError("votersNotReady", message, { outcome: "executed", retry: "never" });
   }
 

@@ -43,7 +43,7 @@ export interface Manifest {
   readonly cluster: string;
   readonly takenAt: string;
   readonly groups: readonly SavedGroup[];
-  /** The groups that the latest run could not save. `groups` may have one from an earlier run. */
+  /** The groups that the latest run could not save. `groups` may have an older copy, from an earlier run or a stale replica. */
   readonly missing: readonly GroupFailure[];
 }
 
@@ -149,7 +149,7 @@ export function* verifyGroups(
   const names = new Set(groups.map(({ name }) => name));
   const failures = missing.map(({ name, reason }) => ({
     name,
-    reason: `${names.has(name) ? "only an earlier run has saved it" : "it was not saved"}: ${reason}`,
+    reason: `${names.has(name) ? "only an older copy was saved" : "it was not saved"}: ${reason}`,
   }));
   let [done, bytes] = [0, 0];
   const verify = function* (group: SavedGroup): Task<void> {

@@ -197,12 +197,19 @@ export class GroupCalls<Machine extends StateMachine> {
     const { formats } = this.#parts;
     const expiresAt = deadline(this.#root, options.timeoutMs);
     const steps = new Steps();
+    const finish = ({ group, index }: Applied): GiveUp =>
+      this.finishRemoval({ name, group }, options.force === true, expiresAt, (error, ...result) => {
+        // A group's number is the index that reserved it, so a lower one is a replacement that was waiting for the name.
+        // `force` only says that the voters of the old group are lost.
+        const successor = error === null ? listOf(started(this.#root)).find(name) : null;
+        if (successor === null || successor.group > index) settle(error, ...result);
+        else steps.start(() => this.remove(name, { timeoutMs: this.#msUntil(expiresAt) }, settle));
+      });
     const begin = (command: Uint8Array): GiveUp | null =>
       this.#propose(command, this.#msUntil(expiresAt), (error, applied) => {
         if (applied?.outcome === "removed")
           steps.start(() => this.#confirm(applied.group, { name, index: applied.index, expiresAt, hasStopped: false }, settle));
-        else if (applied?.outcome === "removing")
-          steps.start(() => this.finishRemoval({ name, group: applied.group }, options.force === true, expiresAt, settle));
+        else if (applied?.outcome === "removing") steps.start(() => finish(applied));
         else if (applied !== null && listOf(started(this.#root)).awaitsRestore(name))
           steps.start(() =>
             awaitRestore(this.#root, name, expiresAt, (failure) =>

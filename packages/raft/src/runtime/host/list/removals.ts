@@ -197,7 +197,7 @@ export class Removals {
     return advice ?? this.#root.blocker ?? "it finishes by itself, so wait, or raise timeoutMs";
   }
 
-  /** A `removeGroup` that comes too late would remove the replacement. */
+  /** `removeGroup` would also remove the replacement. */
   #forcingCall({ name }: GroupRecord): string {
     return listOf(started(this.#root)).reservations.find(name)?.isFilled === true ? FORCE_REPLACEMENT : FORCE_REMOVAL;
   }

@@ -9,7 +9,8 @@
  * 4. While the restore of a whole backup is open, only its owner can add groups. The list records which of them it has published, so a
  *    repetition skips those even if they have been removed since. Opening it again makes another host its owner.
  *
- * The commands are the structs below, after their kind u8. A snapshot has a section for each reservation, and one for the restore.
+ * The commands are the structs below, after their kind u8. A snapshot has a section for each reservation, and one each for the open
+ * and the finished restore.
  */
 import { type ByteReader, ByteWriter, DecodeError } from "../../../core/bytes.js";
 import type { Index, MemberId } from "../../../core/types.js";
@@ -84,6 +85,12 @@ export function encodeReserve(record: Omit<GroupRecord, "group">, wanted: Claim)
   });
 }
 
+function readNumbers(reader: ByteReader): Set<number> {
+  const numbers = new Set<number>();
+  while (reader.remaining > 0) numbers.add(reader.u32());
+  return numbers;
+}
+
 /** What the reservations need of the rest of the list. */
 export interface Names {
   find(name: string): GroupRecord | null;
@@ -107,6 +114,8 @@ export class Reservations {
   restore: OpenRestore | null = null;
   /** The backup whose restore has finished last, or "". Its caller may not have heard of that. */
   finished = "";
+  /** The positions of the groups that this restore has published. It has skipped the others. */
+  finishedParts: ReadonlySet<number> = new Set();
 
   constructor(list: Names) {
     this.#list = list;
@@ -137,8 +146,7 @@ export class Reservations {
     if (kind === RESERVE) return this.#reserve({ ...claim.read(reader), record: readGroup(reader, index), isFilled: false });
     if (kind === PUBLISH) return this.#publish(reader.u32());
     if (kind !== DROP) return null;
-    const groups = new Set<number>();
-    while (reader.remaining > 0) groups.add(reader.u32());
+    const groups = readNumbers(reader);
     this.#dropIf(({ record }) => groups.has(record.group));
     return ["recorded", 0];
   }
@@ -157,6 +165,7 @@ export class Reservations {
 
   #end(finished: string): Result {
     this.#dropIf(({ part }) => part !== null);
+    this.finishedParts = (finished === "" ? undefined : this.restore?.done) ?? new Set();
     this.restore = null;
     this.finished = finished;
     return ["recorded", 0];
@@ -247,18 +256,21 @@ export class Reservations {
       optional(opening).write(writer, restore);
       for (const position of restore?.done ?? []) writer.u32(position);
     });
-    return [...reservations, state];
+    const parts = command(FINISH, (writer) => {
+      for (const position of this.finishedParts) writer.u32(position);
+    });
+    return [...reservations, state, parts];
   }
 
   /** Returns false for a section of another kind. */
   restoreSection(kind: number, reader: ByteReader): boolean {
     if (kind === RESERVE)
       this.#set({ ...claim.read(reader), isFilled: flag.read(reader), record: readGroup(reader, reader.u32()) });
-    if (kind !== OPEN) return kind === RESERVE;
+    if (kind === FINISH) this.finishedParts = readNumbers(reader);
+    if (kind !== OPEN) return kind === RESERVE || kind === FINISH;
     this.finished = backupId.read(reader);
     const restore = optional(opening).read(reader);
-    this.restore = restore && { ...restore, done: new Set() };
-    while (reader.remaining > 0) this.restore?.done.add(reader.u32());
+    this.restore = restore && { ...restore, done: readNumbers(reader) };
     return true;
   }
 }
