@@ -399,9 +399,9 @@ export class SnapshotStore {
     runTask(
       () =>
         withFile(disk, stored.path, function* (file) {
-          const bytes = yield* call<Uint8Array>((read) =>
-            file.read(BLOCK_BYTES + from * CHUNK_BYTES, (to - from) * CHUNK_BYTES, read),
-          );
+          // A read allocates all that it asks for, and a host may read thousands of small snapshots in a row.
+          const length = Math.min(to * CHUNK_BYTES, content.length) - from * CHUNK_BYTES;
+          const bytes = yield* call<Uint8Array>((read) => file.read(BLOCK_BYTES + from * CHUNK_BYTES, length, read));
           for (let input = from; input < to; input += 1) {
             const start = (input - from) * CHUNK_BYTES;
             const hash = hash128(bytes.subarray(start, start + CHUNK_BYTES));
