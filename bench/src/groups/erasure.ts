@@ -6,7 +6,8 @@ import { count } from "../markdown.js";
 import { withCluster } from "./hosts.js";
 import { ALL, BASELINE_MS, calm, settled, underLoad } from "./placement.js";
 
-const MIN_PERIOD_MS = 8000;
+/** A day takes too long, so the hosts are restarted with this period before they stay idle. */
+const PERIOD_MS = 8000;
 const IDLE_PERIODS = 2;
 
 /** The size of the files that were modified since this time. */
@@ -26,12 +27,8 @@ export function erasureTables(directory: string, groups: number, largeMiB: numbe
     );
     await members.a.call("fill", ["large"], largeMiB);
     await settled(members, ALL.length);
-    await calm(members);
-    let slowestMs = 0;
     const purge = async (): Promise<void> => {
-      const began = performance.now();
       const { outOfReach } = await members.a.call("purge");
-      slowestMs = Math.max(slowestMs, performance.now() - began);
       if (outOfReach.length > 0) throw new Error(`the purge was incomplete: ${JSON.stringify(outOfReach)}`);
     };
     const phases = [
@@ -40,21 +37,20 @@ export function erasureTables(directory: string, groups: number, largeMiB: numbe
       await underLoad(members, perSecond, "A second purge, at once", purge),
     ];
 
-    // A day takes too long, so the hosts get a short period. Its first passes remove the entries of the restarts.
-    const purgePeriodMs = Math.ceil(Math.max(MIN_PERIOD_MS, 3 * slowestMs));
     await Promise.all(ALL.map((name) => members[name].call("close").then(() => members[name].kill())));
-    await Promise.all(ALL.map((name) => start(name, { purgePeriodMs })));
+    await Promise.all(ALL.map((name) => start(name, { purgePeriodMs: PERIOD_MS })));
     await settled(members, ALL.length);
     await calm(members);
-    await pause(purgePeriodMs);
+    // Every election has added an entry, and the automatic purge of those entries can take longer than such a short period.
+    await purge();
     const idleSince = Date.now();
-    await pause(IDLE_PERIODS * purgePeriodMs);
+    await pause(IDLE_PERIODS * PERIOD_MS);
     return [
       `| ${count(groups)} small groups and one of ${count(largeMiB)} MiB on six hosts, ${count(perSecond)} routed writes per second | Time | Failed calls | Median / p99 |`,
       "|---|---|---|---|",
       ...phases,
       "",
-      `While idle for ${IDLE_PERIODS} periods of ${count(purgePeriodMs / 1000)} s, the hosts wrote ${count(bytesChanged(directory, idleSince))} bytes.`,
+      `While idle for ${IDLE_PERIODS} periods of ${count(PERIOD_MS / 1000)} s, the hosts wrote ${count(bytesChanged(directory, idleSince))} bytes.`,
     ];
   });
 }
