@@ -54,9 +54,7 @@ export async function restoreCluster(command: Command<"restoreCluster">, host: O
   const earlier = restored < groups ? `, of which an earlier run had restored ${groups - restored}` : "";
   const lines = [
     ...skipped.map((failure) => `skipped ${lineOf(failure)}`),
-    ...removed.map(
-      (name) => `${printable(JSON.stringify(name))} has been removed since: quorate group restore brings it back`,
-    ),
+    ...removed.map((name) => `${printable(JSON.stringify(name))} has been removed since: quorate group restore brings it back`),
     `${file}: restored ${countOf(groups)}${earlier}`,
   ];
   report(host, command, lines, { directory: file, ...result });

@@ -434,7 +434,12 @@ describe("a restore", () => {
     const expectCopy = (): void => {
       const [list, copy] = [world.listAt("b"), new GroupList()];
       for (const chunk of list.snapshot()) copy.restore(chunk);
-      const [before, after] = [list, copy].map(({ reservations: each }) => [[...each.all], each.restore, each.finished, each.finishedParts]);
+      const [before, after] = [list, copy].map(({ reservations: each }) => [
+        [...each.all],
+        each.restore,
+        each.finished,
+        each.finishedParts,
+      ]);
       expect(after).toEqual(before);
     };
     expectCopy();
