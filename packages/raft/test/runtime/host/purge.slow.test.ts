@@ -276,6 +276,22 @@ describe("purge", () => {
     expect([hasMoved, world.holding(SECRET)]).toEqual([true, []]);
   });
 
+  test("names a group whose removal begins during the purge, and cannot finish", () => {
+    const world = new World({}, "abcde");
+    for (const value of upTo(30)) world.fill("a", `earlier-${value}`, 1, ["a"]);
+    world.supersede("g", ["a", "d", "e"]);
+    for (const name of "de") world.kill(name);
+    const { host, virtualDisk } = world.at("a");
+    virtualDisk.before = (kind, path) => {
+      if (kind !== "open" || !path.includes("taking")) return null;
+      virtualDisk.before = () => null;
+      host.remove("g", {}, () => undefined);
+      return null;
+    };
+    expect(found(world.purge())).toContainEqual(expect.stringMatching(/^a replica group "g": the removal has not finished/));
+    expect(world.holding(SECRET, "a")).not.toEqual([]);
+  });
+
   test("names a snapshot that a backup is still reading", () => {
     const world = new World();
     world.create("a", "g");

@@ -52,6 +52,13 @@ export const PURGE: readonly Mutant[] = [
   ]),
   ...bugsIn(`${RUNTIME}/process/purge/pass.ts`, by("a removed group from"), [
     {
+      id: "PU14",
+      title: "a purge does not name a group that it has skipped because of its removal",
+      find: "skipped.size > 0",
+      replace: "skipped.size < 0",
+      caughtBy: by("whose removal begins during the purge"),
+    },
+    {
       id: "PU06",
       title: "the removal marker keeps a removed group's name",
       find: "yield* host?.eraseNames() ?? [];",

@@ -55,7 +55,8 @@ export function* runPass(parts: PassParts, isRequested: boolean, findings: Findi
 
   const { changes } = log;
   const nodes = groups.all;
-  for (const { subject, text, change } of host?.idleData() ?? []) {
+  const idle = host?.idleData() ?? [];
+  for (const { subject, text, change } of idle) {
     findings.add("replica", subject, text);
     findings.isIncomplete ||= change === "starts";
   }
@@ -75,6 +76,13 @@ export function* runPass(parts: PassParts, isRequested: boolean, findings: Findi
     findings.isIncomplete = true;
   };
   yield* forEach(nodes, purge, MAX_WRITING);
+  // A replica whose removal has begun during the pass may have been skipped, and keeps its files until the removal has finished.
+  const skipped = new Set(nodes.filter(({ removal }) => removal !== null).map(({ number }) => number));
+  for (const { group } of idle) skipped.delete(group);
+  if (host !== null && skipped.size > 0) {
+    yield* settle(root, host);
+    for (const { group, subject, text } of host.idleData()) if (skipped.has(group)) findings.add("replica", subject, text);
+  }
   yield* log.removeThrough(sealed);
   yield* host?.eraseNames() ?? [];
   return changes;
