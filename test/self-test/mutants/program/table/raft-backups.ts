@@ -138,8 +138,8 @@ export const HOST_BACKUPS: readonly Mutant[] = [
     {
       id: "BU29",
       title: "a group that was skipped counts as restored",
-      find: "parts === null ? usable",
-      replace: "parts === null || parts.size >= 0 ? usable",
+      find: "list.reservations.finishedParts.has(position)",
+      replace: "list.reservations.finishedParts.size >= 0 * position",
       caughtBy: { file: CLUSTER, test: "never counts a group that force has skipped" },
     },
     {

@@ -140,8 +140,7 @@ export class BackupCalls {
       const records = yield* this.#restoreAll(run, disk, manifest, usable);
       const list = listOf(started(this.#host.root));
       // A name proves nothing, because a client may have created a group that an earlier call has skipped.
-      const parts = list.reservations.finishedParts;
-      const done = (parts === null ? usable : manifest.groups.filter((_, at) => parts.has(at))).map(({ name }) => name);
+      const done = manifest.groups.filter((_, position) => list.reservations.finishedParts.has(position)).map(({ name }) => name);
       const isDone = new Set(done);
       const givenUp = usable.filter(({ name }) => !isDone.has(name)).map(({ name }) => ({ name, reason: GIVEN_UP }));
       if (givenUp.length > 0 && !force)

@@ -114,8 +114,8 @@ export class Reservations {
   restore: OpenRestore | null = null;
   /** The backup whose restore has finished last, or "". Its caller may not have heard of that. */
   finished = "";
-  /** The positions of the groups that this restore has published. It has skipped the others. Null if they are not recorded. */
-  finishedParts: ReadonlySet<number> | null = null;
+  /** The positions of the groups that this restore has published. It has skipped the others. */
+  finishedParts: ReadonlySet<number> = new Set();
 
   constructor(list: Names) {
     this.#list = list;
@@ -165,7 +165,7 @@ export class Reservations {
 
   #end(finished: string): Result {
     this.#dropIf(({ part }) => part !== null);
-    this.finishedParts = finished === "" ? null : (this.restore?.done ?? null);
+    this.finishedParts = (finished === "" ? undefined : this.restore?.done) ?? new Set();
     this.restore = null;
     this.finished = finished;
     return ["recorded", 0];
@@ -241,7 +241,7 @@ export class Reservations {
 
   /** The sections of a snapshot, each with its kind. */
   sections(): readonly Uint8Array[] {
-    const { restore, finished, finishedParts } = this;
+    const { restore, finished } = this;
     const reservations = Array.from(this.all, (reservation) =>
       command(RESERVE, (writer) => {
         claim.write(writer, reservation);
@@ -256,9 +256,8 @@ export class Reservations {
       optional(opening).write(writer, restore);
       for (const position of restore?.done ?? []) writer.u32(position);
     });
-    if (finishedParts === null) return [...reservations, state];
     const parts = command(FINISH, (writer) => {
-      for (const position of finishedParts) writer.u32(position);
+      for (const position of this.finishedParts) writer.u32(position);
     });
     return [...reservations, state, parts];
   }
