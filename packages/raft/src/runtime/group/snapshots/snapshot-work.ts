@@ -292,13 +292,17 @@ export class SnapshotWork implements Snapshotter {
     const { raft, runner } = this.parts;
     // A failed core no longer counts applied entries, and is about to report its own violation.
     if (raft.failed || this.orFail(() => runner.checkIsAt(raft.lastApplied)) === null) return null;
+    // No reader accepts a snapshot at index 0.
+    if (raft.lastApplied === 0) return null;
     const metadata = metadataAt(raft, raft.lastApplied);
     // A member that has just joined may not know the configuration at this index, and a snapshot must include it.
     return metadata.configuration.voters.length === 0 ? null : metadata;
   }
 
   #unavailableError(): Error {
-    return new Error(this.isStopped ? "the node was closed" : "this node is not a member yet, so it has no state to snapshot");
+    if (this.isStopped) return new Error("the node was closed");
+    const cause = this.parts.raft.lastApplied === 0 ? "has not applied any entry" : "is not a member";
+    return new Error(`this node ${cause} yet, so it has no state to snapshot`);
   }
 
   // ---- Running user code ----
