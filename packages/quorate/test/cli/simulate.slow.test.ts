@@ -30,8 +30,12 @@ it("runs seeds on several threads, prints a summary, and shows which rare situat
   expect(out).toMatch(/^nothing was found$/m);
 });
 
-it("a finding is described in at most ten lines, saved, and replayed with the same result", async () => {
-  const { code, out } = await simulate("--workload", "forgetful-registers", "--seeds", "20", "--first-seed", "1");
+it("the playground guide's command has a finding, which is described in at most ten lines, saved, and replayed", async () => {
+  const guide = readFileSync(new URL("../../../../docs/guides/playground.md", import.meta.url), "utf8");
+  const words = /^npx quorate simulate (.*)$/m.exec(guide)?.[1]?.split(" ") ?? [];
+  // Any change to the simulator changes what each seed does, so the command must search.
+  expect(words).not.toContain("--seed");
+  const { code, out } = await simulate(...words);
   expect(code).toBe(1);
   const [, story = ""] = out.split("making it small …\n\n");
   const lines = (story.split("\n\n")[0] ?? "").split("\n");
@@ -44,7 +48,10 @@ it("a finding is described in at most ten lines, saved, and replayed with the sa
   expect(trace.length).toBeGreaterThan(100);
   expect(trace[0]).toMatchObject({ type: "start" });
   const [header = ""] = readFileSync(join(folder, `seed-${seed}.trace.jsonl`), "utf8").split("\n", 1);
-  expect(lines.at(-1)).toContain((JSON.parse(header) as { finding: string }).finding);
+  const { finding, records, culprit } = JSON.parse(header) as { finding: string; records: number; culprit: { node: string } };
+  expect(lines.at(-1)).toContain(finding);
+  expect(finding).toContain(`${culprit.node} `);
+  expect(records).toBe(trace.length);
 
   const again = await simulate("--replay", file);
   expect(again.code).toBe(1);

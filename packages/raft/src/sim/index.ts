@@ -27,6 +27,7 @@ export {
   type PersistedRecord,
   type PersistRecord,
   parseTrace,
+  printFailedTrace,
   printTrace,
   type ReadRecord,
   type ReceiveRecord,

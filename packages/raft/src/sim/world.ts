@@ -40,6 +40,7 @@ import { SeededRandom } from "./ports/random.js";
 import { Scheduler } from "./ports/scheduler.js";
 import { FAIR_WEATHER, type NetworkIncident, VirtualNetwork } from "./ports/virtual-network.js";
 import type { TraceRecord } from "./reference/index.js";
+import type { Culprit } from "./reference/trace.js";
 import { Coverage, type Situation } from "./reports/coverage.js";
 import { EventHash } from "./reports/event-hash.js";
 import type { Evidence } from "./reports/evidence.js";
@@ -240,6 +241,11 @@ export class World<Machine extends StateMachine, State> {
   /** The simulated time. */
   get now(): Micros {
     return this.#scheduler.now();
+  }
+
+  /** After a failure: the node and the entry at fault, if the failed check was one of a state machine. */
+  get culprit(): Culprit | undefined {
+    return this.#applyOrder.culprit;
   }
 
   /** Runs the whole plan. Throws a `Finding` at the first broken guarantee. */

@@ -12,7 +12,7 @@ import {
   explainPlan,
   Finding,
   type Plan,
-  printTrace,
+  printFailedTrace,
   runPlan,
   type TraceRecord,
   type Workload,
@@ -192,14 +192,15 @@ function writePlan(plan: Plan, { out }: SimulateSettings): string {
 function writeTrace(plan: Plan, { out }: SimulateSettings, workload: Workload<never>): string {
   const records: TraceRecord[] = [];
   let finding: string | undefined;
+  const world = new World({ plan, workload, trace: (record) => records.push(record) });
   try {
-    new World({ plan, workload, trace: (record) => records.push(record) }).run();
+    world.run();
   } catch (error) {
     if (!(error instanceof Finding)) throw error;
     finding = error.complaint;
   }
   const file = join(out, `seed-${plan.seed}.trace.jsonl`);
-  writeFileSync(file, printTrace(records, finding));
+  writeFileSync(file, printFailedTrace(records, finding, world.culprit));
   return file;
 }
 

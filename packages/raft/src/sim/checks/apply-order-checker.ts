@@ -17,6 +17,7 @@ import type { CommittedEntry, DurableStorage, Results, StateMachine } from "../.
 import { crc32c } from "../../runtime/crc32c.js";
 import type { Surroundings } from "../ports/controlled-globals.js";
 import { type StateMachineDisk, type StateMachineDiskTiming, storageOn } from "../ports/state-machine-disk.js";
+import type { Culprit } from "../reference/trace.js";
 import type { Evidence } from "../reports/evidence.js";
 import type { SimulatedProcess } from "../workloads/workload.js";
 import { checkedExecutor, isAhead, slotsOf } from "./checked-executor.js";
@@ -68,6 +69,8 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
   onMigrated: ((version: number) => void) | null = null;
   /** Set while a failing run is replayed to explain it. */
   evidence: Evidence | null = null;
+  /** Set if the first complaint is about one node's state machine. */
+  culprit: Culprit | undefined;
 
   constructor(
     newMachine: NewMachine<Machine>,
@@ -117,6 +120,11 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     return this.#complain(`the state of ${name} was read or replaced between two slices of a command`);
   }
 
+  #accuse(node: string, index: Index, text: string): never {
+    this.culprit ??= { node, index };
+    return this.#complain(text);
+  }
+
   /** Names an operation in a complaint, and makes the report show it. */
   blame(operation: number): string {
     const operations = this.operationsOf(operation);
@@ -148,12 +156,16 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     if (known === undefined) {
       const before = this.order[position - 1];
       if (before === undefined ? position !== 0 : before.index >= entry.index)
-        this.#complain(
+        this.#accuse(
+          name,
+          entry.index,
           `${name} applied index ${entry.index} out of order, after another node applied index ${before?.index ?? "nothing"}`,
         );
       // An earlier position is possible: the session of a previous command in the batch may have expired.
       if (position > (this.#computedFor.get(digest) ?? position))
-        this.#complain(
+        this.#accuse(
+          name,
+          entry.index,
           `${this.blame(operation)} at index ${entry.index} was computed before the entries that precede it were applied`,
         );
       const chain = chained(before?.chain ?? 0, digest);
@@ -169,7 +181,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
       for (const [slot, each] of this.operationsOf(operation).entries()) {
         if (each === OWN_OPERATION) continue;
         if (this.#positions.has(each))
-          this.#complain(`${this.blame(each)} is in the log twice, the second time at index ${entry.index}`);
+          this.#accuse(name, entry.index, `${this.blame(each)} is in the log twice, the second time at index ${entry.index}`);
         this.#positions.set(each, position);
         this.#results.set(each, slots === null ? resultDigest : crc32c(slots.resultAt(slot)));
         this.onFirst?.(each, entry.index);
@@ -177,30 +189,38 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
       return chain;
     }
     if (known.index !== entry.index || known.term !== entry.term || known.digest !== digest) {
-      this.#complain(
+      this.#accuse(
+        name,
+        entry.index,
         `${name} applied ${this.blame(operation)} at index ${entry.index} of term ${entry.term}, but another node applied ` +
           `operation ${known.operation} at index ${known.index} of term ${known.term}`,
       );
     }
     if (known.resultDigest !== resultDigest)
-      this.#complain(
+      this.#accuse(
+        name,
+        entry.index,
         `${name} returned a different result than another node for ${this.blame(operation)} at index ${entry.index}`,
       );
     return known.chain;
   }
 
-  checkInvariant(name: string, machine: Machine): void {
+  checkInvariant(name: string, machine: Machine, appliedIndex: Index): void {
     // The other members check the same state.
     if (isAhead(executorOf(machine))) return;
     const wrong = this.#invariant?.(machine) ?? null;
-    if (wrong !== null) this.#complain(`the state of ${name} is wrong: ${wrong}`);
+    if (wrong !== null) this.#accuse(name, appliedIndex, `the state of ${name} is wrong: ${wrong}`);
   }
 
   /** Checks that a restored snapshot matches the global order at its position. */
   restored(name: string, count: number, appliedIndex: Index, chain: number): void {
     const last = this.order[count - 1];
     if (count === 0 ? chain !== 0 : last === undefined || last.chain !== chain || last.index !== appliedIndex)
-      this.#complain(`${name} restored a snapshot of ${count} commands up to index ${appliedIndex}, a state that never existed`);
+      this.#accuse(
+        name,
+        appliedIndex,
+        `${name} restored a snapshot of ${count} commands up to index ${appliedIndex}, a state that never existed`,
+      );
   }
 
   /** Checks that every node has the same state after the same number of commands. */
@@ -208,7 +228,11 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     const known = this.#states.get(position);
     if (known === undefined) this.#states.set(position, digest);
     else if (known !== digest)
-      this.#complain(`the state of ${name} after ${position} commands differs from another node's after the same commands`);
+      this.#accuse(
+        name,
+        this.order[position - 1]?.index ?? 0,
+        `the state of ${name} after ${position} commands differs from another node's after the same commands`,
+      );
   }
 
   /**
@@ -335,7 +359,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
       this.position += 1;
       this.appliedIndex = entry.index;
     }
-    this.#applyOrder.checkInvariant(this.#name, this.inner);
+    this.#applyOrder.checkInvariant(this.#name, this.inner, this.appliedIndex);
     return results;
   }
 
@@ -396,7 +420,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
       // The snapshot may be one without a state (see #sawState), so compare what it has produced.
       if (this.position === 0) this.compareState();
       else this.#sawState(this.position, this.#digest);
-      this.#applyOrder.checkInvariant(this.#name, this.inner);
+      this.#applyOrder.checkInvariant(this.#name, this.inner, this.appliedIndex);
     }
   }
 

@@ -2,5 +2,5 @@
 export { Reference } from "./reference.js";
 export type { RuleName } from "./rules.js";
 export * from "./trace.js";
-export { parseTrace, printTrace, TRACE_HEADER, TraceError } from "./trace-lines.js";
+export { parseTrace, printFailedTrace, printTrace, TRACE_HEADER, TraceError } from "./trace-lines.js";
 export { TracedRaft } from "./traced-raft.js";

@@ -4,7 +4,7 @@
  */
 import { matchAcrossCopies } from "../../core/error-identity.js";
 import { errorMessage } from "../../core/error-message.js";
-import type { TraceMessage, TraceRecord } from "./trace.js";
+import type { Culprit, TraceMessage, TraceRecord } from "./trace.js";
 
 const FORMAT = "quorate-raft-trace";
 const VERSION = 1;
@@ -25,9 +25,13 @@ matchAcrossCopies(TraceError, "TraceError");
 
 /** Writes a trace as text: a header, and a line of JSON for each record. `finding` is the failure that ended the run. */
 export function printTrace(records: Iterable<TraceRecord>, finding?: string): string {
-  let text = `${JSON.stringify({ format: FORMAT, version: VERSION, finding })}\n`;
-  for (const record of records) text += `${JSON.stringify(record)}\n`;
-  return text;
+  return printFailedTrace(records, finding);
+}
+
+/** @internal Like `printTrace`, and also records where the failure is. */
+export function printFailedTrace(records: Iterable<TraceRecord>, finding?: string, culprit?: Culprit): string {
+  const lines = Array.from(records, (record) => `${JSON.stringify(record)}\n`);
+  return `${JSON.stringify({ format: FORMAT, version: VERSION, records: lines.length, finding, culprit })}\n${lines.join("")}`;
 }
 
 /** Throws a `TraceError` that names the line. */

@@ -163,6 +163,12 @@ export type TracedEvent<Type extends TracedEventType = TracedEventType> = Extrac
 /** A member's core reported an event. */
 export type EventRecord = TracedEvent & { readonly node: MemberId };
 
+/** The name of the node whose state machine failed a check, and the index of the last entry that it had applied. */
+export interface Culprit {
+  readonly node: string;
+  readonly index: Index;
+}
+
 /** One record of a trace (docs/reference/trace-format.md). */
 export type TraceRecord =
   | StartRecord
