@@ -7,6 +7,22 @@ export type * from "../../../quorate/src/server/console/wire.js";
 /** The member did not respond at all, as opposed to responding with an error. */
 export class NoResponse extends Error {}
 
+/** The member, or a proxy in front of it, responded with an error. */
+export class ErrorResponse extends Error {
+  readonly status: number;
+
+  constructor(status: number, text: string) {
+    super(text.trim().slice(0, 500) || `HTTP status ${status}`);
+    this.status = status;
+  }
+}
+
+/** An action got no proof of its result, and may have taken effect or may still do so. */
+export class UnknownOutcome extends Error {}
+
+/** The statuses with which a member refuses an action. Any other may follow a timeout, or come from a proxy that has forwarded it. */
+const REFUSALS: ReadonlySet<number> = new Set([400, 401, 403, 409, 421, 429]);
+
 /** The request was not executed, and the login form is open. */
 export class LoginNeeded extends Error {}
 
@@ -27,7 +43,7 @@ async function send(name: string, request: unknown, timeoutMs: number | null, to
   }).catch(() => {
     throw new NoResponse("the member did not respond");
   });
-  if (!response.ok) throw new Error((await response.text()).trim().slice(0, 500) || `HTTP status ${response.status}`);
+  if (!response.ok) throw new ErrorResponse(response.status, await response.text().catch(() => ""));
   return response;
 }
 
@@ -88,7 +104,12 @@ export async function query<Name extends keyof Queries>(name: Name, request: Que
 }
 
 export async function act<Name extends keyof Actions>(name: Name, request: Actions[Name]): Promise<void> {
-  await post(name, request, CALL_TIMEOUT_MS);
+  try {
+    await post(name, request, CALL_TIMEOUT_MS);
+  } catch (error) {
+    const isUnknown = error instanceof NoResponse || (error instanceof ErrorResponse && !REFUSALS.has(error.status));
+    throw isUnknown ? new UnknownOutcome(error.message) : error;
+  }
 }
 
 /** Rejects if the download is incomplete, so that a truncated file is never saved. */

@@ -157,7 +157,7 @@ function availability(state: ClusterState): Finding[] {
         underDev ??
         (state.usesDiscovery
           ? "Restart the replica or start a new one. The leader replaces a dead voter when a substitute has caught up."
-          : "Restart the member or repair its network. If its data is lost, run `quorate member remove`, start it with an empty directory and `--join`, and run `quorate member add`."),
+          : "Restart the member or repair its network. If its data is lost, run `quorate member remove`, start it with an empty directory, `--join` and the same `--cluster` list, and run `quorate member add`."),
     });
   return findings;
 }
@@ -219,7 +219,8 @@ function memberProblems(state: ClusterState): Finding[] {
     tone: "accent",
     title: `${subject(awaited, "is", "are")} joining`,
     detail: "A new member votes only after it has started and caught up.",
-    remedy: "Start it with `quorate serve --join`, or remove it to cancel the change.",
+    remedy:
+      "Start it with `quorate serve --join` and the same `--cluster` list as the other members, or remove it to cancel the change.",
   }));
   const versions = [...new Set(up.flatMap(({ details }) => details?.version ?? []))];
   if (versions.length > 1)

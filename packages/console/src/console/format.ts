@@ -49,7 +49,7 @@ export function formatNames(names: readonly string[]): string {
 export function sentence(message: string): string {
   const text = message
     .replace(/^etcdserver: /, "")
-    .replace(/^(the|this|it|an|no|only|waiting|discovery|context|request|invalid)(?= )/, capitalized);
+    .replace(/^(the|this|it|an|another|no|not|only|too|without|waiting|discovery|context|request|invalid)(?= )/, capitalized);
   return /[.?!]$/.test(text) ? text : `${text}.`;
 }
 
@@ -71,31 +71,55 @@ export function decodeText(base64: string, isExcerpt = false): string | null {
   }
 }
 
-const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
+const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\\": "\\\\" };
 
 function escaped(character: string): string {
-  const code = character.charCodeAt(0);
+  const code = character.codePointAt(0) ?? 0;
+  if (code > 0xffff) return `\\u{${code.toString(16)}}`;
   return (
     ESCAPES[character] ?? (code < 256 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`)
   );
 }
 
-/** Escapes characters that are invisible or reorder the text around them, so that one key cannot pose as another. */
+/** Escapes characters that are invisible or reorder the text around them. */
 export function visible(text: string, multiline = false): string {
   return text.replaceAll(/\r\n|[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\ufeff]/gu, (found) =>
     multiline && ["\r\n", "\n", "\t"].includes(found) ? found : Array.from(found, escaped).join(""),
   );
 }
 
-/** Shows text as it is, and binary data with escapes. */
-export function formatData(base64: string, { isExcerpt = false, multiline = false } = {}): string {
-  const text = decodeText(base64, isExcerpt);
-  const shown = text === null ? atob(base64).replaceAll(/[^ -~]/g, escaped) : visible(text, multiline);
-  return isExcerpt ? `${shown}…` : shown;
+/** Backslashes, characters without a glyph, and all whitespace except a single space between two words. */
+const AMBIGUOUS = /[\\\p{Cc}\p{Default_Ignorable_Code_Point}]|[^\S ]|(?<!\S) | (?!\S)/gu;
+/** How much of a name a list or a title shows. */
+const BRIEF_LENGTH = 200;
+
+/** Escapes the name of a key, a lock or a job, so that it cannot pose as another. */
+export function formatName(name: string): string {
+  return name.replaceAll(AMBIGUOUS, escaped);
 }
 
+export function formatKey(base64: string): string {
+  const text = decodeText(base64);
+  return text === null ? binary(formatName(atob(base64))) : formatName(text);
+}
+
+/** Shortens text for a list or a title. */
+export function brief(text: string): string {
+  const characters = Array.from(text.slice(0, 2 * BRIEF_LENGTH + 1));
+  return characters.length > BRIEF_LENGTH ? `${characters.slice(0, BRIEF_LENGTH).join("")}…` : text;
+}
+
+/** `bytes` has one character per byte. */
+function binary(bytes: string): string {
+  return bytes.replaceAll(/[^ -~]/g, escaped);
+}
+
+/** Shows text as it is, and binary data with escapes. */
 export function formatValue({ bytes, size }: { readonly bytes: string; readonly size: number }, multiline = false): string {
-  return formatData(bytes, { isExcerpt: atob(bytes).length < size, multiline });
+  const isExcerpt = atob(bytes).length < size;
+  const text = decodeText(bytes, isExcerpt);
+  const shown = text === null ? binary(atob(bytes)) : visible(text, multiline);
+  return isExcerpt ? `${shown}…` : shown;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Keeps data current by asking for it again. A hidden tab asks for nothing. */
 import { useEffect, useState } from "preact/hooks";
 import { errorMessage } from "../../../raft/src/core/error-message.js";
-import { type Queries, serverMs } from "./api.js";
+import { ErrorResponse, type Queries, serverMs } from "./api.js";
 import { needsLogin } from "./session.js";
 
 const INTERVAL_MS = 1000;
@@ -10,9 +10,12 @@ const BACKOFF = 20;
 const MAX_INTERVAL_MS = 10_000;
 
 const sleepers = new Set<() => void>();
+/** The time of the last `refresh`. Anything that was loaded earlier may be outdated. */
+export let refreshedAt = 0;
 
 /** Ends the pause of every poll, such as after an action. */
 export function refresh(): void {
+  refreshedAt = performance.now();
   for (const wake of [...sleepers]) wake();
 }
 
@@ -36,7 +39,7 @@ export async function poll(step: () => Promise<void>, pauseMs: (tookMs: number) 
 }
 
 export interface Polled<T> {
-  /** The last result, which is kept if a later attempt fails. Null until the first one. */
+  /** The last result, which is kept if a later attempt fails, unless permission is denied. Null until the first one. */
   readonly data: T | null;
   readonly error: string | null;
 }
@@ -54,6 +57,7 @@ export function usePolled<T>(name: keyof Queries, identity: string, load: (previ
         data = await load(data);
         error = null;
       } catch (thrown) {
+        if (thrown instanceof ErrorResponse && thrown.status === 403) data = null;
         error = needsLogin.value ? null : errorMessage(thrown);
       }
       if (!stop.signal.aborted) setState({ identity, data, error });

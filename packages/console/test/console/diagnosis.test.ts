@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { ClusterState } from "../../src/console/api.js";
 import { diagnose } from "../../src/console/diagnosis.js";
-import { editable, formatData, formatValue, toBase64 } from "../../src/console/format.js";
+import { brief, editable, formatKey, formatValue, toBase64 } from "../../src/console/format.js";
 import { cluster, down, member } from "./states.js";
 
 const [a, b, c] = [member("a", {}, { role: "leader" }), member("b"), member("c")];
@@ -51,9 +51,22 @@ test("many elections in the history are reported", () => {
 });
 
 test("invisible characters and binary data are escaped", () => {
-  expect(formatData(toBase64("é\u202etxt\n\0"))).toBe("é\\u202etxt\\n\\x00");
-  expect(formatData(btoa("a\xff"))).toBe("a\\xff");
+  expect(formatKey(toBase64("é\u202etxt\n\0"))).toBe("é\\u202etxt\\n\\x00");
+  expect(formatKey(btoa("a\xff"))).toBe("a\\xff");
   expect(formatValue({ bytes: btoa("a\xc3"), size: 3 })).toBe("a…");
+});
+
+test("keys that differ in whitespace or in an escape look different", () => {
+  const keys = ["a b", "a  b", "a b ", " a b", "a\u00a0b", "a\\xa0b", "a\u200d b", "a\u{e0001} b"];
+  expect(keys.map((key) => formatKey(toBase64(key)))).toEqual(
+    String.raw`a b|a\x20\x20b|a b\x20|\x20a b|a\xa0b|a\\xa0b|a\u200d b|a\u{e0001} b`.split("|"),
+  );
+  expect(formatValue({ bytes: toBase64("a  \\"), size: 4 })).toBe("a  \\");
+});
+
+test("a long name is shortened between two characters", () => {
+  expect(brief("x".repeat(200))).toBe("x".repeat(200));
+  expect(brief("🙂".repeat(5000))).toBe(`${"🙂".repeat(200)}…`);
 });
 
 test("editing preserves a byte order mark and CRLF, and refuses what it would damage", () => {

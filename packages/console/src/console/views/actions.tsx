@@ -1,17 +1,21 @@
 /** The question that each action asks, and the request that it sends when the user confirms. */
+import { signal } from "@preact/signals";
 import {
   act,
   type ClusterState,
+  ErrorResponse,
   fetchBackup,
   type KeyVersion,
   type MemberState,
   type ProcessAction,
+  query,
   type StoreAlarm,
 } from "../api.js";
-import { editable, formatBytes, formatData, toBase64 } from "../format.js";
+import { brief, editable, formatBytes, formatKey, toBase64 } from "../format.js";
 import { moveTo } from "../session.js";
 import { consoleAt, setParameters } from "../state.js";
 import { ask } from "./confirm.js";
+import { Value } from "./value.js";
 
 /** The browser needs the backup's URL until it has written the file. */
 const SAVE_MS = 60_000;
@@ -31,7 +35,8 @@ export function askToAdd(): void {
     body: (
       <>
         <p>
-          The node at this address receives all data. Start it with <code>quorate serve --join</code>, before or after you add it.
+          The node at this address receives all data. Start it before or after you add it, with <code>quorate serve --join</code>{" "}
+          and the same <code>--cluster</code> list as the other members.
         </p>
         <label class="stack">
           Peer address
@@ -177,38 +182,74 @@ export function askToCreate(prefix: string): void {
   });
 }
 
-export function askToEdit(key: string, { value, modRevision, lease }: KeyVersion): void {
-  const draft = editable(value.bytes);
+/**
+ * Changes a key only if it is still at the version that the user has seen. After a conflict, `Conflict` shows the new version, and
+ * the next attempt replaces that one.
+ */
+function guardedChange(key: string, opened: KeyVersion) {
+  /** Undefined if the key has been deleted. */
+  const seen = signal<KeyVersion | undefined>(opened);
+  function Conflict() {
+    if (seen.value === opened) return null;
+    if (seen.value === undefined) return <p>The key has been deleted.</p>;
+    return (
+      <div class="stack version">
+        <p>The current value, at revision {seen.value.modRevision}:</p>
+        <Value version={seen.value} />
+      </div>
+    );
+  }
+  async function attempt(change: (modRevision: number) => Promise<void>): Promise<void> {
+    try {
+      await change(seen.value?.modRevision ?? 0);
+    } catch (error) {
+      if (error instanceof ErrorResponse && error.status === 409)
+        seen.value = (await query("history", { key, revision: 0, known: null }))?.versions[0];
+      throw error;
+    }
+  }
+  return { Conflict, attempt };
+}
+
+export function askToEdit(key: string, version: KeyVersion): void {
+  const draft = editable(version.value.bytes);
   if (draft === null) return;
+  const { Conflict, attempt } = guardedChange(key, version);
   ask({
-    title: `Edit ${formatData(key)}`,
+    title: `Edit ${brief(formatKey(key))}`,
     body: (
       <>
         <ValueField text={draft.text} />
         <p class="muted">
-          The value is saved only if nobody has changed the key in the meantime.{lease !== null && " The key keeps its lease."}
+          The value is saved only if nobody has changed the key in the meantime.
+          {version.lease !== null && " The key keeps its lease."}
         </p>
+        <Conflict />
       </>
     ),
     verb: "Save",
     async run(field) {
-      await act("put", { key, value: toBase64(draft.restore(field("value"))), modRevision });
+      await attempt((modRevision) => act("put", { key, value: toBase64(draft.restore(field("value"))), modRevision }));
       return "The value was saved";
     },
   });
 }
 
-export function askToDelete(key: string, { modRevision, lease }: KeyVersion): void {
+export function askToDelete(key: string, version: KeyVersion): void {
+  const { Conflict, attempt } = guardedChange(key, version);
   ask({
-    title: `Delete ${formatData(key)}?`,
+    title: `Delete ${brief(formatKey(key))}?`,
     body: (
-      <p>
-        The key is deleted only if nobody has changed it in the meantime.
-        {lease !== null && " It has a lease. If it represents a lock, its holder loses the lock."}
-      </p>
+      <>
+        <p>
+          The key is deleted only if nobody has changed it in the meantime.
+          {version.lease !== null && " It has a lease. If it represents a lock, its holder loses the lock."}
+        </p>
+        <Conflict />
+      </>
     ),
     verb: "Delete",
     destructive: true,
-    run: () => act("delete", { key, modRevision }).then(() => "The key was deleted"),
+    run: () => attempt((modRevision) => act("delete", { key, modRevision })).then(() => "The key was deleted"),
   });
 }

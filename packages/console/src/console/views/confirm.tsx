@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { errorMessage } from "../../../../raft/src/core/error-message.js";
 import { Button, Notice } from "../../ui/components.js";
-import { NoResponse } from "../api.js";
+import { UnknownOutcome } from "../api.js";
 import { sentence } from "../format.js";
 import { refresh } from "../poll.js";
 
@@ -20,7 +20,6 @@ export interface Question {
 }
 
 const OUTCOME_MS = 6000;
-const UNKNOWN_OUTCOME = "The member did not respond. The action may still have taken effect, so check before you repeat it.";
 
 const question = signal<Question | null>(null);
 const outcome = signal<{ readonly message: string } | null>(null);
@@ -36,7 +35,7 @@ export function Confirmation() {
 function Dialog({ title, body, verb, destructive = false, run }: Question) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [isBusy, setBusy] = useState(false);
-  const [error, setError] = useState<string | null>(null);
+  const [error, setError] = useState<{ readonly text: string; readonly isUnknown: boolean } | null>(null);
   // The browser moves the focus to the first field, or to Cancel, and restores it when the dialog closes.
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const submit = async (form: HTMLFormElement): Promise<void> => {
@@ -47,7 +46,7 @@ function Dialog({ title, body, verb, destructive = false, run }: Question) {
       outcome.value = { message: await run((name) => (data.get(name) as string | null) ?? "") };
       dialog.current?.close();
     } catch (thrown) {
-      setError(thrown instanceof NoResponse ? UNKNOWN_OUTCOME : sentence(errorMessage(thrown)));
+      setError({ text: sentence(errorMessage(thrown)), isUnknown: thrown instanceof UnknownOutcome });
     }
     setBusy(false);
     refresh();
@@ -72,8 +71,8 @@ function Dialog({ title, body, verb, destructive = false, run }: Question) {
         <h2 id="question">{title}</h2>
         {body}
         {error !== null && (
-          <Notice tone="bad" title="The action failed">
-            {error}
+          <Notice tone="bad" title={error.isUnknown ? "The outcome is unknown" : "The action failed"}>
+            {error.text} {error.isUnknown && "The action may still take effect, so check before you repeat it."}
           </Notice>
         )}
         <div class="row">

@@ -1,7 +1,7 @@
 /** Who holds what: locks and leaders with their queues, and leases. */
 import { Badge, Button, Empty, Panel } from "../../ui/components.js";
 import { act, type ContenderRow, type LeaseRow, type Listing, type LockRow, query } from "../api.js";
-import { formatCount, formatDuration, NONE, plural, visible } from "../format.js";
+import { brief, formatCount, formatDuration, formatName, NONE, plural, visible } from "../format.js";
 import { usePolled } from "../poll.js";
 import { linkTo, route } from "../state.js";
 import { ask } from "./confirm.js";
@@ -46,7 +46,7 @@ interface TableOf<Row> {
 
 function askToRelease(name: string, { lease, token }: ContenderRow): void {
   ask({
-    title: `Release ${visible(name)}?`,
+    title: `Release ${brief(formatName(name))}?`,
     verb: "Release",
     destructive: true,
     body: (
@@ -101,7 +101,7 @@ function Contenders({ listing: { rows, total }, nowMs, evictsFrom }: ContendersP
 const lockTable = (nowMs: number, actions: boolean): TableOf<LockRow> => ({
   keyOf: ({ kind, name }) => `${kind} ${name}`,
   columns: [
-    { title: "Name", kind: "text", cell: ({ name }) => <b class="mono">{visible(name)}</b> },
+    { title: "Name", kind: "text", cell: ({ name }) => <b class="mono">{formatName(name)}</b> },
     { title: "Kind", kind: "tag", cell: ({ kind }) => <Badge>{KINDS[kind]}</Badge> },
     {
       title: "Held by",
@@ -137,7 +137,7 @@ const LEASES: TableOf<LeaseRow> = {
           NONE
         ) : (
           <a class="mono" href={linkTo("keys", { prefix: firstKey.replace(/…$/, "") })}>
-            {visible(firstKey)}
+            {formatName(firstKey)}
           </a>
         ),
     },

@@ -1,7 +1,7 @@
 /** Scheduled jobs: whether each one ran, the history of one of them, and buttons to run and pause it. */
 import { Badge, Button, Empty, Panel, type Tone } from "../../ui/components.js";
 import { act, type GapRow, type HistoryRow, type JobRow, query, type RunRow } from "../api.js";
-import { capitalized, formatCount, formatDuration, formatRelative, NONE, visible } from "../format.js";
+import { brief, capitalized, formatCount, formatDuration, formatName, formatRelative, NONE, visible } from "../format.js";
 import { usePolled } from "../poll.js";
 import { linkTo, route } from "../state.js";
 import { ask } from "./confirm.js";
@@ -14,8 +14,6 @@ const TONES: ReadonlyMap<string, Tone> = new Map([
   ["timedOut", "bad"],
   ["interrupted", "warn"],
 ]);
-/** The list shows only this much of a name or an error. */
-const MAX_LISTED_LENGTH = 120;
 
 interface Props {
   readonly nowMs: number;
@@ -35,7 +33,7 @@ function JobList({ nowMs }: Props) {
     kind: "text",
     cell: ({ name }) => (
       <a class="mono" href={linkTo("jobs", { job: name })}>
-        <b>{brief(name)}</b>
+        <b>{brief(formatName(name))}</b>
       </a>
     ),
   };
@@ -68,7 +66,7 @@ function JobHistory({ name, nowMs, actions }: Props & { readonly name: string })
     <>
       <a href={linkTo("jobs")}>← All jobs</a>
       <LoadError what="the job" error={error} />
-      <Panel title={brief(name)} aside={buttons} flush>
+      <Panel title={brief(formatName(name))} aside={buttons} flush>
         {data === null && <Pending error={error} />}
         {data?.job === null && <Empty>{emptyText("This job does not exist.")}</Empty>}
         {job !== null && <Table columns={jobColumns(nowMs)} rows={[job]} keyOf={() => name} />}
@@ -93,7 +91,7 @@ function JobHistory({ name, nowMs, actions }: Props & { readonly name: string })
 function askToPause(name: string, isPaused: boolean): void {
   const verb = isPaused ? "Pause" : "Resume";
   ask({
-    title: `${verb} ${brief(name)}?`,
+    title: `${verb} ${brief(formatName(name))}?`,
     verb,
     body: isPaused ? (
       <p>Its ticks are skipped, and its retries wait. A run in progress continues, and you can still run the job by hand.</p>
@@ -110,7 +108,7 @@ function askToPause(name: string, isPaused: boolean): void {
 function askToRun({ name, lastRun, retryAt }: JobRow): void {
   const isRetry = retryAt !== null && lastRun !== null;
   ask({
-    title: `Run ${brief(name)} now?`,
+    title: `Run ${brief(formatName(name))} now?`,
     verb: "Run",
     body: isRetry ? (
       <p>
@@ -145,7 +143,7 @@ function jobColumns(nowMs: number): Column<JobRow>[] {
         ) : (
           <>
             <State run={lastRun} /> {lastRun.attempt > 1 && <span class="muted">attempt {lastRun.attempt} </span>}
-            {brief(lastRun.error ?? "")}
+            {brief(visible(lastRun.error ?? ""))}
           </>
         ),
     },
@@ -222,8 +220,4 @@ function When({ time, nowMs }: { readonly time: string | null; readonly nowMs: n
 
 function timeOf(time: string): string {
   return time.replace(".000Z", "Z");
-}
-
-function brief(text: string): string {
-  return visible(text.length > MAX_LISTED_LENGTH ? `${text.slice(0, MAX_LISTED_LENGTH)}…` : text);
 }

@@ -1,17 +1,28 @@
 /** The key browser: one page of keys at a time, and the selected key with its history. */
 import { useEffect, useRef, useState } from "preact/hooks";
-import { Button, Empty, Fields, Panel } from "../../ui/components.js";
+import { Button, Empty, Fields, Notice, Panel } from "../../ui/components.js";
 import { type KeyHistory, type KeyPage, type KeyRow, type KeyVersion, query } from "../api.js";
-import { editable, formatBytes, formatCount, formatData, formatValue, NONE, plural, toBase64 } from "../format.js";
-import { usePolled } from "../poll.js";
+import {
+  brief,
+  editable,
+  formatBytes,
+  formatCount,
+  formatKey,
+  formatValue,
+  NONE,
+  plural,
+  sentence,
+  toBase64,
+} from "../format.js";
+import { refreshedAt, usePolled } from "../poll.js";
 import { canAct, route, setParameters, viewer } from "../state.js";
 import { askToCreate, askToDelete, askToEdit } from "./actions.js";
 import { type Column, LoadError, Pending, Search, Table } from "./table.js";
+import { Value } from "./value.js";
 
-/** Counting can visit every key, so the count is refreshed less often than the page. */
+/** Counting can visit every key, so a count above MANY_KEYS is refreshed only at this interval, and after an action. */
 const RECOUNT_MS = 30_000;
-/** How much of a key the list shows, in base64 digits. */
-const MAX_KEY_DIGITS = 268;
+const MANY_KEYS = 10_000;
 
 /** The keys of jobs, semaphores and holder records start with this and a slash. */
 const OWN_PREFIX = "_quorate";
@@ -27,10 +38,12 @@ async function loadPage(
   hidesOwn: boolean,
   previous: CountedPage | null,
 ): Promise<CountedPage> {
-  const isRecent = previous !== null && performance.now() - previous.countedAt < RECOUNT_MS;
-  const page = await query("keys", { prefix: toBase64(prefix), from, hidesOwn, through: isRecent ? previous.next : null });
+  const now = performance.now();
+  const keepsCount =
+    previous !== null && previous.count > MANY_KEYS && previous.countedAt > Math.max(now - RECOUNT_MS, refreshedAt);
+  const page = await query("keys", { prefix: toBase64(prefix), from, hidesOwn, through: keepsCount ? previous.next : null });
   if (page.count === null && previous !== null) return { ...page, count: previous.count, countedAt: previous.countedAt };
-  return { ...page, count: page.count ?? 0, countedAt: performance.now() };
+  return { ...page, count: page.count ?? 0, countedAt: now };
 }
 
 /** Ignores a parameter that was damaged by editing the URL. */
@@ -48,11 +61,14 @@ export function KeysPage({ actions }: { readonly actions: boolean }) {
   const { data, error } = usePolled<CountedPage>("keys", `${hidesOwn} ${from} ${prefix}`, (previous) =>
     loadPage(prefix, from, hidesOwn, previous),
   );
-  /** Where each page that was reached with "Next" came from. Reading backward would have to visit all earlier keys. */
-  const before = useRef(new Map<string, string | null>()).current;
-  const show = (next: string): void => {
-    before.set(next, from);
-    setParameters({ from: next });
+  const [backError, setBackError] = useState<string | null>(null);
+  useEffect(() => setBackError(null), [from]);
+  const goBack = (): void => {
+    const { hash } = location;
+    query("previous-keys", { prefix: toBase64(prefix), from: from ?? "", hidesOwn }).then(
+      (previous) => location.hash === hash && setParameters({ from: previous }),
+      (thrown: Error) => setBackError(thrown.message),
+    );
   };
   const tools = (
     <div class="row tools">
@@ -81,16 +97,21 @@ export function KeysPage({ actions }: { readonly actions: boolean }) {
           <Button disabled={from === null} onClick={() => setParameters({ from: null })}>
             First
           </Button>
-          <Button
-            disabled={from === null || !before.has(from)}
-            onClick={() => setParameters({ from: before.get(from ?? "") ?? null })}
-          >
+          <Button disabled={from === null} onClick={goBack}>
             Previous
           </Button>
-          <Button disabled={data === null ? error !== null : data.next === null} onClick={() => data?.next && show(data.next)}>
+          <Button
+            disabled={data === null ? error !== null : data.next === null}
+            onClick={() => data?.next && setParameters({ from: data.next })}
+          >
             Next
           </Button>
         </nav>
+        {backError !== null && (
+          <Notice tone="bad" title="Could not find the previous page">
+            {sentence(backError)}
+          </Notice>
+        )}
         <LoadError what="the keys" error={error} />
         {data === null && <Pending error={error} />}
         {data?.rows.length === 0 && <Empty>{emptyText(prefix, from)}</Empty>}
@@ -117,14 +138,13 @@ function emptyText(prefix: string, from: string | null): string {
 }
 
 function columnsOf(selected: string | null): Column<KeyRow>[] {
-  const label = (key: string): string => formatData(key.slice(0, MAX_KEY_DIGITS), { isExcerpt: key.length > MAX_KEY_DIGITS });
   return [
     {
       title: "Key",
       kind: "text",
       cell: ({ key }) => (
         <button type="button" class="link mono" aria-pressed={key === selected} onClick={() => setParameters({ key })}>
-          {label(key)}
+          {brief(formatKey(key))}
         </button>
       ),
     },
@@ -174,8 +194,9 @@ function KeyPanel({ name, actions }: { readonly name: string; readonly actions: 
   return (
     <Panel title="Key" class="key" aside={buttons}>
       <div class="stack">
-        <h3 ref={heading} class="mono" tabIndex={-1}>
-          {formatData(name)}
+        {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a keyboard must be able to scroll a long key. */}
+        <h3 ref={heading} class="mono" tabIndex={0}>
+          {formatKey(name)}
         </h3>
         <LoadError what="the key" error={error} />
         {data === null && <Pending error={error} />}
@@ -207,16 +228,6 @@ function KeyPanel({ name, actions }: { readonly name: string; readonly actions: 
         )}
       </div>
     </Panel>
-  );
-}
-
-function Value({ version: { value } }: { readonly version: KeyVersion }) {
-  if (value.size === 0) return <p class="value muted">The value is empty.</p>;
-  return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: a keyboard must be able to scroll a long value.
-    <pre class="value mono" tabIndex={0}>
-      {formatValue(value, true)}
-    </pre>
   );
 }
 

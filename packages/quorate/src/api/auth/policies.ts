@@ -199,7 +199,7 @@ const ROUTES: readonly (readonly [RegExp, Policy])[] = [
   [/^POST \/console\/api\/login$/, BEFORE_LOGIN],
   [/^POST \/console\/api\/viewer$/, local(user)],
   // These read keys through the KV service, and omit whatever the caller may not read.
-  [/^POST \/console\/api\/(keys|history|holders|jobs|job|job-problems)$/, local(keyUser)],
+  [/^POST \/console\/api\/(keys|previous-keys|history|holders|jobs|job|job-problems)$/, local(keyUser)],
   [/^POST \/console\/api\/(cluster|member|process)$/, local(root)],
   [/^POST \/console\/api\/(put|delete|run-job|pause-job|unlock|transfer|add-member|remove-member|disarm|backup)$/, cluster(root)],
 ];

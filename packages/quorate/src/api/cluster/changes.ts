@@ -30,16 +30,33 @@ const PROMOTION_SHARE = 0.6;
 /** The number of attempts when a concurrent change interferes. */
 const ATTEMPTS = 3;
 
+/** A change that was not made. Its message is etcd's, which clients compare, so the cause and the remedy are separate. */
+export class ChangeRefusal extends GrpcError {
+  readonly explanation: string;
+
+  constructor(code: number, etcdText: string, explanation: string) {
+    super(code, `etcdserver: ${etcdText}`);
+    this.explanation = explanation;
+  }
+}
+
 const refusal = (code: number, text: string): GrpcError => new GrpcError(code, `etcdserver: ${text}`);
-const badUrls = (): GrpcError => refusal(GrpcCode.INVALID_ARGUMENT, "given member URLs are invalid");
-const notFound = (): GrpcError => refusal(GrpcCode.NOT_FOUND, "member not found");
-const urlTaken = (): GrpcError => refusal(GrpcCode.FAILED_PRECONDITION, "Peer URLs already exists");
+const badUrls = (why: string): GrpcError => new ChangeRefusal(GrpcCode.INVALID_ARGUMENT, "given member URLs are invalid", why);
+const notFound = (): GrpcError =>
+  new ChangeRefusal(GrpcCode.NOT_FOUND, "member not found", "the member has already been removed");
+const urlTaken = (address: string): GrpcError =>
+  new ChangeRefusal(
+    GrpcCode.FAILED_PRECONDITION,
+    "Peer URLs already exists",
+    `a member already has the address ${address}: choose another address, or remove that member first`,
+  );
 const notLearner = (): GrpcError => refusal(GrpcCode.FAILED_PRECONDITION, "can only promote a learner member");
 const notInSync = (): GrpcError =>
   refusal(GrpcCode.FAILED_PRECONDITION, "can only promote a learner member which is in sync with leader");
-const notEnoughStarted = (): GrpcError =>
-  refusal(GrpcCode.FAILED_PRECONDITION, "re-configuration failed due to not enough started members");
-const unhealthy = (): GrpcError => refusal(GrpcCode.UNAVAILABLE, "unhealthy cluster");
+const notEnoughStarted = (why: string): GrpcError =>
+  new ChangeRefusal(GrpcCode.FAILED_PRECONDITION, "re-configuration failed due to not enough started members", why);
+const unhealthy = (why: string): GrpcError => new ChangeRefusal(GrpcCode.UNAVAILABLE, "unhealthy cluster", why);
+const lastVoter = (): GrpcError => notEnoughStarted("the last voter cannot be removed: add another voter first");
 
 /** One call: its node, and the remaining time. */
 export class Call {
@@ -63,8 +80,9 @@ export class Call {
 
   /** etcd's error says nothing about the cause, so the log does. */
   unstable(): GrpcError {
-    this.warn("a member change was rejected, because too few voters have been connected for 5 s (--strict-reconfig-check)");
-    return unhealthy();
+    const cause = "too few voters have been connected for 5 s (--strict-reconfig-check)";
+    this.warn(`a member change was rejected, because ${cause}`);
+    return unhealthy(`${cause}: restart or remove the voters that are down, and try again`);
   }
 
   /** The members, including all changes made before the call began. */
@@ -79,7 +97,7 @@ export async function add(call: Call, { peerURLs, isLearner }: MemberAddRequest)
   await attempts(async () => {
     const node = await call.readStatus();
     const { members, configuration } = node;
-    if (members.some((member) => member.address === address)) throw urlTaken();
+    if (members.some((member) => member.address === address)) throw urlTaken(address);
     if (call.backend.behavior.strictCheck?.allowsAdding(node) === false) throw call.unstable();
     const options = { expectedIndex: configuration.index, timeoutMs: call.leftMs, waitFor: "committed" } as const;
     await call.membership.add({ address }, { ...options, learner: isLearner, force: call.backend.behavior.forcesChanges });
@@ -107,7 +125,7 @@ export async function update(call: Call, { ID: id, peerURLs }: MemberUpdateReque
   const node = await call.readStatus();
   const member = memberOf(node, id);
   if (member.address === address) return;
-  if (node.members.some((other) => other.address === address)) throw urlTaken();
+  if (node.members.some((other) => other.address === address)) throw urlTaken(address);
   if (isUnheard(member) && member.name === member.address)
     throw refusal(
       GrpcCode.FAILED_PRECONDITION,
@@ -170,20 +188,27 @@ function memberOf(node: NodeStatus, id: bigint): MemberStatus {
 function addressOf({ backend, warn }: Call, peerUrls: readonly string[]): string {
   const [text = "", ...more] = peerUrls;
   const address = /^https?:\/\/([^/?#@]+)$/.exec(text)?.[1] ?? "";
-  if (more.length > 0 || parseAddress(address) === null) throw badUrls();
+  if (more.length > 0 || parseAddress(address) === null)
+    throw badUrls(`the peer address is "${text.replace(/^https?:\/\//, "")}": write a host and a port, such as 10.0.0.4:2380`);
   const mismatch = schemeMismatch(text, backend.peerTls, PEER_TLS_FLAGS);
   if (mismatch === null) return address;
   // Without TLS, https:// would promise encryption that does not happen. With TLS, http:// is harmless, and scripts that were
   // written for earlier versions depend on it.
   const isRejected = backend.peerTls === undefined;
   warn(`a peer URL was ${isRejected ? "rejected" : "accepted, and TLS is used anyway"}: ${mismatch}`);
-  if (isRejected) throw badUrls();
+  if (isRejected) throw badUrls(mismatch);
   return address;
 }
 
 function mayRemove(node: NodeStatus, name: string): void {
   const shortage = shortageAfter(node, [name]);
-  if (shortage !== null) throw shortage.staying.length === 0 ? notEnoughStarted() : unhealthy();
+  if (shortage === null) return;
+  const { staying, up, needed } = shortage;
+  if (staying.length === 0) throw lastVoter();
+  const down = staying.filter((each) => !up.includes(each)).join(", ");
+  throw unhealthy(
+    `without ${name}, only ${up.length} of ${staying.length} voters would be up, and a quorum needs ${needed}: first restart or remove ${down}`,
+  );
 }
 
 /** Translates the errors for which etcd has a message specific to membership changes. */
@@ -194,13 +219,17 @@ export function changeError(error: unknown, backendNow: () => Backend): unknown 
     case "changePending": {
       const { members, configuration } = backendNow().status();
       const waited = configuration.staged?.promote ?? [];
-      return members.some((member) => isUnheard(member) && waited.includes(member.name)) ? notEnoughStarted() : unhealthy();
+      const absent = members.find((member) => isUnheard(member) && waited.includes(member.name));
+      return absent === undefined
+        ? unhealthy("another membership change is in progress: try again when it is complete")
+        : notEnoughStarted(`an earlier change is still waiting for ${absent.address}: start that member, or remove it`);
     }
     case "termNotCommitted":
     case "transferring":
-      return unhealthy();
+    case "votersNotReady":
+      return unhealthy(error.message);
     case "noVoterLeft":
-      return notEnoughStarted();
+      return lastVoter();
     default:
       return error;
   }

@@ -1,6 +1,8 @@
 /** The console's actions. Wherever etcd's API has a method for one, the action calls it, so the same checks apply. */
 import { PassThrough } from "node:stream";
 import { RaftError } from "@quorate/raft";
+import { ChangeRefusal } from "../../api/cluster/changes.js";
+import { NO_LEADER } from "../../api/errors.js";
 import { type Backend, peerSchemeOf } from "../../api/index.js";
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
 import { joined } from "../../api/pipeline/store-calls.js";
@@ -27,6 +29,20 @@ interface Edit {
   readonly modRevision: number;
 }
 
+/**
+ * Gives the error of an action the status and text that the page needs. The page reports a failure only for a status that proves
+ * that nothing was done, and otherwise an unknown outcome. etcd's UNAVAILABLE can mean either.
+ */
+export function actionError(error: unknown): unknown {
+  const refused = (why: string): GrpcError => new GrpcError(GrpcCode.FAILED_PRECONDITION, why);
+  if (error instanceof ChangeRefusal) return refused(error.explanation);
+  if (error instanceof GrpcError && error.message === NO_LEADER.message)
+    return refused("the cluster has no leader: check that a majority of the voters is running, and try again");
+  if (error instanceof RaftError)
+    return error.outcome === "not-executed" ? refused(error.message) : new GrpcError(GrpcCode.UNAVAILABLE, error.message);
+  return error;
+}
+
 /** An existing key keeps its lease. */
 export function putKey(call: InnerCall, edit: Edit & { readonly value: Uint8Array }): Promise<void> {
   return ifUnchanged(call, edit, putOp({ key: edit.key, value: edit.value, ignoreLease: edit.modRevision !== 0 }));
@@ -45,11 +61,7 @@ async function ifUnchanged(call: InnerCall, { key, modRevision }: Edit, operatio
 
 /** etcd's MoveLeader works only on the leader, whereas the node forwards the request. */
 export async function transferLeadership({ node }: Backend, { name }: Actions["transfer"]): Promise<void> {
-  try {
-    await node.transferLeadership({ to: name });
-  } catch (error) {
-    throw error instanceof RaftError ? new GrpcError(GrpcCode.FAILED_PRECONDITION, error.message) : error;
-  }
+  await node.transferLeadership({ to: name });
 }
 
 export async function addMember(

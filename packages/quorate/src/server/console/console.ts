@@ -16,7 +16,7 @@ import { NOT_STARTED, observeCluster } from "./cluster.js";
 import { allowsActions, checkActionsEnabled, checkSameOrigin } from "./guard.js";
 import { evictHolder, listHolders } from "./holders.js";
 import { describeJob, findJobProblems, listJobs, runJob, setPaused } from "./jobs.js";
-import { readHistory, readPage } from "./keys.js";
+import { findPreviousPage, readHistory, readPage } from "./keys.js";
 import type { ProcessControl } from "./options.js";
 import { Peers } from "./peers.js";
 import { Readable } from "./readable.js";
@@ -54,6 +54,7 @@ const memberId = z
   .string()
   .regex(/^[\da-f]{1,16}$/)
   .transform((digits) => BigInt(`0x${digits}`));
+const keyList = z.object({ prefix: bytes, hidesOwn: z.boolean().optional() });
 const recent = z.object({ seconds: z.int().min(0).max(HISTORY_SECONDS) });
 
 export function openConsole(options: ServerOptions, host: ConsoleHost): WebConsole {
@@ -93,10 +94,11 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
     ...whileStarting.map((route): HttpEndpoint => ({ ...route, servesWhileStarting: true })),
     query("login", z.object({ user: z.string(), password: z.string() }), logIn),
     query("member", recent, ({ seconds }) => recorder.report(backendNow(), seconds)),
-    query(
-      "keys",
-      z.object({ prefix: bytes, from: bytes.nullable(), through: bytes.nullable(), hidesOwn: z.boolean().optional() }),
-      (request, call, context) => readPage(call, readable(context), request),
+    query("keys", keyList.extend({ from: bytes.nullable(), through: bytes.nullable() }), (request, call, context) =>
+      readPage(call, readable(context), request),
+    ),
+    query("previous-keys", keyList.extend({ from: bytes }), (request, call, context) =>
+      findPreviousPage(call, readable(context), request),
     ),
     query("history", z.object({ key: bytes, revision, known: revision.nullable() }), (request, call) =>
       readHistory(call, request),
@@ -165,7 +167,11 @@ function routeBuilders(methods: Routes, enabled: boolean) {
   ): HttpEndpoint =>
     guarded(
       apiRoute(name, schema, async (request, context) => {
-        await run(request, calls(context), context);
+        try {
+          await run(request, calls(context), context);
+        } catch (error) {
+          throw actions.actionError(error);
+        }
         return jsonResponse(200, null);
       }),
     );

@@ -30,7 +30,7 @@ import {
   whyPauseCannotChange,
 } from "../../protocol/index.js";
 import { decode, encode } from "../../protocol/rpc.js";
-import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import { GrpcCode, GrpcError, statusFor } from "../../transport/grpc/status.js";
 import type { Readable } from "./readable.js";
 import { prefixRange, range, readableRange, txn } from "./store-calls.js";
 import { shortened, text } from "./text.js";
@@ -129,11 +129,20 @@ export async function runJob(call: InnerCall, readable: Readable, name: string, 
   const revision = written?.kind === "range" ? written.response.kvs[0]?.createRevision : undefined;
   if (revision === undefined)
     throw new GrpcError(GrpcCode.ABORTED, `a run of job "${name}" has already been requested: wait for that run`);
+  if (!(await isTakenInTime(call, key, revision))) throw refusalOf(await readJob(call, readable, name, false));
+}
+
+/** Waits for a process to take the request at `key`, and otherwise withdraws it. */
+async function isTakenInTime(call: InnerCall, key: Uint8Array, revision: number): Promise<boolean> {
   const isPending = async (): Promise<boolean> => (await range(call, { key })).kvs[0]?.createRevision === revision;
-  for (const deadline = performance.now() + START_TIMEOUT_MS; performance.now() < deadline && (await isPending()); )
-    await sleep(POLL_MS);
-  const { succeeded: isWithdrawn } = await txn(call, { compare: [wasCreatedAt(key, revision)], success: [deleteOp({ key })] });
-  if (isWithdrawn) throw refusalOf(await readJob(call, readable, name, false));
+  try {
+    for (const deadline = performance.now() + START_TIMEOUT_MS; performance.now() < deadline && (await isPending()); )
+      await sleep(POLL_MS);
+    return !(await txn(call, { compare: [wasCreatedAt(key, revision)], success: [deleteOp({ key })] })).succeeded;
+  } catch (error) {
+    // The request is stored, so the job may run even if this call was refused.
+    throw new GrpcError(GrpcCode.UNAVAILABLE, `the run was requested, but could not be confirmed (${statusFor(error).message})`);
+  }
 }
 
 async function readJob(call: InnerCall, readable: Readable, name: string, withHistory: boolean): Promise<StoredJob | null> {

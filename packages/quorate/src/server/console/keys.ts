@@ -1,6 +1,7 @@
 /** The key browser's reads: a page of keys, and the history of one key. */
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
-import { COMPACTED, type KeyValue } from "../../protocol/index.js";
+import { COMPACTED, type KeyValue, SortOrder } from "../../protocol/index.js";
+import { keyFromBytes } from "../../protocol/keys.js";
 import { keyRange } from "../../store/index.js";
 import { GrpcError } from "../../transport/grpc/status.js";
 import { intersect, type Readable } from "./readable.js";
@@ -50,6 +51,21 @@ export async function readPage(
   }
   const next = found.kvs[PAGE_KEYS];
   return { rows, next: next === undefined ? null : base64(next.key), count: found === same ? null : found.count };
+}
+
+/** Reading backward visits all earlier keys, so the page asks for this only when the user goes back. */
+export async function findPreviousPage(
+  call: InnerCall,
+  permitted: Readable,
+  { prefix, from, hidesOwn }: Omit<PageRequest, "through"> & { readonly from: Uint8Array },
+): Promise<string | null> {
+  const readable = hidesOwn === true ? withoutOwnKeys(permitted) : permitted;
+  const earlier = intersect(prefixRange(prefix), [{ low: "", high: keyFromBytes(from) }]);
+  const backward = { within: () => earlier.flatMap((part) => readable.within(part)).reverse() };
+  const request = { ...prefixRange(prefix), limit: PAGE_KEYS, keysOnly: true, sortOrder: SortOrder.DESCEND };
+  const { kvs, more } = await readableRange(call, backward, request);
+  const first = kvs.at(-1);
+  return more && first !== undefined ? base64(first.key) : null;
 }
 
 function withoutOwnKeys(readable: Readable): Pick<Readable, "within"> {

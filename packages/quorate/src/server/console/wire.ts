@@ -270,6 +270,8 @@ export interface Queries {
   cluster: [{ seconds: number }, ClusterState];
   /** `through`: the `next` of an earlier response for the same page. `hidesOwn` omits the keys under `_quorate/`. */
   keys: [{ prefix: string; from: string | null; through: string | null; hidesOwn?: boolean | undefined }, KeyPage];
+  /** The `from` of the page before the one that starts at `from`, or null if that is the first page. */
+  "previous-keys": [{ prefix: string; from: string; hidesOwn?: boolean | undefined }, string | null];
   /** Starts at `revision`, or at the current one for 0. The response is null if the key's `modRevision` is still `known`. */
   history: [{ key: string; revision: number; known: number | null }, KeyHistory | null];
   holders: [{ filter: string }, Holders];
@@ -278,7 +280,7 @@ export interface Queries {
   job: [{ name: string }, JobDetails | null];
 }
 
-/** The request of each call that needs actions to be enabled. */
+/** The request of each call that needs actions to be enabled. After a status of 5xx, the action may still take effect. */
 export interface Actions {
   /** Fails unless the key is still at `modRevision`, which is 0 for a new key. */
   put: { key: string; value: string; modRevision: number };

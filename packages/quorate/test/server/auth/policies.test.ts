@@ -128,7 +128,7 @@ test("a user without permissions can only use leases and sessions, and read the 
   );
   const served = (await routesServing(nobody.token, DENIED)).filter((route) => !PUBLIC_ROUTES.test(route));
   // The console's tests check that these show only what the user may read.
-  const filtered = ["history", "holders", "job", "job-problems", "jobs", "keys", "viewer"].map(
+  const filtered = ["history", "holders", "job", "job-problems", "jobs", "keys", "previous-keys", "viewer"].map(
     (name) => `POST /console/api/${name}`,
   );
   expect(served).toEqual(["GET /quorate/v1/members", ...filtered]);

@@ -10,6 +10,7 @@ const EDIT = { key: base64("app/a"), value: "", modRevision: 0 };
 const FOR_USERS = {
   viewer: {},
   keys: { prefix: "", from: null, through: null },
+  "previous-keys": { prefix: "", from: base64("z") },
   history: { key: base64("app/a"), revision: 0, known: null },
   holders: { filter: "" },
   jobs: { filter: "" },
@@ -81,6 +82,8 @@ test("a user sees only the keys, locks, leases and jobs that they may read", asy
   const keys = [...first.rows, ...second.rows].map(({ key }) => fromBase64(key));
   const all = (await store.list("", { includeLockKeys: true })).map(({ key }) => key);
   expect(keys).toEqual(all.filter((key) => !key.includes("hidden") && !key.startsWith("_quorate/holders/")));
+  const previous = await app.query("previous-keys", { prefix: "", from: base64("zz") });
+  expect(fromBase64(previous ?? "")).toBe(keys.at(-50));
   expect([first.count, second.next]).toEqual([keys.length, null]);
   expect(await app.query("keys", { ...FOR_USERS.keys, through: first.next })).toMatchObject({ rows: first.rows, count: null });
   expect(await app.query("keys", { ...FOR_USERS.keys, prefix: base64("hidden") })).toEqual({ rows: [], next: null, count: 0 });

@@ -5,12 +5,17 @@ import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
+import { RaftError } from "@quorate/raft";
 import { CertificateFolder, freePorts, present, until } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
+import { NO_LEADER } from "../../../src/api/errors.js";
+import { actionError } from "../../../src/server/console/actions.js";
 import { HISTORY_SECONDS, SampleHistory } from "../../../src/server/console/samples.js";
 import type { ClusterState } from "../../../src/server/console/wire.js";
 import { openServer, type QuorateServer, type ServerOptions } from "../../../src/server/index.js";
-import { openWithStore, post, query } from "./calls.js";
+import { statusFor } from "../../../src/transport/grpc/status.js";
+import { httpStatusOf } from "../../../src/transport/http/route.js";
+import { base64, openWithStore, post, query } from "./calls.js";
 
 const portOf = (server: QuorateServer | undefined): number => Number(server?.clientAddress.split(":")[1]);
 
@@ -71,6 +76,45 @@ test("a member without a console is still up, and the console works without a qu
   expect(alone.members[0]?.disconnectedFrom).toEqual(["b", "c"]);
   expect((await query(portOf(a), "keys", { prefix: "", from: null, through: null })).count).toBe(0);
   expect((await query(portOf(a), "holders", { filter: "" })).locks.total).toBe(0);
+});
+
+test("a refused change of members has a reason and a remedy, and a write that may take effect is not called refused", async () => {
+  const [a, b, c] = await openThree(() => ({ console: { actions: true } }));
+  const read = () => query(portOf(a), "cluster", { seconds: 0 });
+  await stateWhen(read, ({ leader, members }) => leader !== null && members.every(({ up }) => up));
+  await post(portOf(a), "transfer", { name: "a" });
+  const { members } = await stateWhen(read, ({ leader }) => leader === "a");
+  const refused = async (name: string, request: object, text: RegExp): Promise<void> =>
+    expect(await post(portOf(a), name, request)).toMatchObject({ status: 400, text: expect.stringMatching(text) });
+  await refused("add-member", { address: "nowhere", learner: false }, /is "nowhere": write a host and a port/);
+  await refused("add-member", { address: "https://127.0.0.1:1", learner: false }, /asks for TLS/);
+  await refused("add-member", { address: members[1]?.address, learner: false }, /already has the address 127.*: choose another/);
+  await refused("remove-member", { id: "1" }, /already been removed/);
+
+  const [first, second] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  expect((await post(portOf(a), "add-member", { address: first, learner: false })).status).toBe(200);
+  await refused(
+    "add-member",
+    { address: second, learner: false },
+    new RegExp(`waiting for ${first}: start that member, or remove it`),
+  );
+
+  await c?.close({ leave: false });
+  await stateWhen(read, (state) => state.members.some(({ name, up }) => name === "c" && !up));
+  await refused("remove-member", { id: members[1]?.id }, /without b, only 1 of 2 voters would be up.*restart or remove c/);
+
+  // The leader appends the write, and then loses its quorum.
+  await b?.close({ leave: false });
+  const put = await post(portOf(a), "put", { key: base64("k"), value: "", modRevision: 0 });
+  expect(put).toMatchObject({ status: 503, text: expect.stringContaining("request timed out") });
+});
+
+test.each([
+  [new RaftError("transferFailed", "it took too long", { outcome: "unknown", retry: "now" }), 503],
+  [new RaftError("notVoter", "d is a learner", { outcome: "not-executed", retry: "never" }), 400],
+  [NO_LEADER, 400],
+])("an action that ends with %s has the status %i", (error, status) => {
+  expect(httpStatusOf(statusFor(actionError(error)))).toBe(status);
 });
 
 test("members exchange reports when client certificates are required", async () => {

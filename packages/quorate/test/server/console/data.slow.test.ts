@@ -22,6 +22,8 @@ test("pages cover a prefix exactly once, and a refresh counts only after a delet
   expect([first, second, third].flatMap(namesOf)).toEqual(keys);
   expect([first.count, second.count, third.count, third.next]).toEqual([120, 70, 20, null]);
   expect(await page(base64("a"), base64("z"))).toEqual(first);
+  const before = (from: string | null) => query(port, "previous-keys", { prefix: base64("u/"), from: from ?? "" });
+  expect(await Promise.all([second.next, first.next, base64("a"), ""].map(before))).toEqual([first.next, null, null, null]);
 
   await store.put("u/1000a", "new");
   const refreshed = await page(null, first.next);

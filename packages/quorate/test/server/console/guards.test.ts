@@ -7,9 +7,19 @@ import { GrpcCode, GrpcError } from "../../../src/transport/grpc/status.js";
 import { base64, openWithStore, post, send } from "./calls.js";
 
 const PUT = { key: base64("k"), value: base64("v"), modRevision: 0 };
-const QUERIES = ["cluster", "member", "keys", "history", "holders", "jobs", "job", "job-problems", "login", "viewer"].map(
-  (name) => `/console/api/${name}`,
-);
+const QUERIES = [
+  "cluster",
+  "member",
+  "keys",
+  "previous-keys",
+  "history",
+  "holders",
+  "jobs",
+  "job",
+  "job-problems",
+  "login",
+  "viewer",
+].map((name) => `/console/api/${name}`);
 
 function consolePaths({ endpoints }: QuorateServer, method: string): string[] {
   return endpoints.flatMap((each) =>
