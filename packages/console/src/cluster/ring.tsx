@@ -1,5 +1,6 @@
 /** The ring of nodes. Links are drawn in SVG; nodes and messages are buttons on top of it, so they work with a keyboard. */
 import "./ring.css";
+import { moveFocusByArrow } from "../ui/focus.js";
 import { Icon } from "../ui/icon.js";
 import { reducedMotion, termStyle } from "../ui/theme.js";
 import { type ClusterView, type MessageView, type NodeView, statusLabel } from "./view.js";
@@ -31,21 +32,38 @@ export function Ring({ view, selectedNode, selectedMessage, onSelectNode, onSele
   const pointOf = (name: string): Point => points.get(name) ?? pointAt(0, 1);
   const isBroken = (a: string, b: string): boolean => brokenLinks.some((link) => link.includes(a) && link.includes(b));
   const pairs = nodes.flatMap(({ name }, index) => nodes.slice(index + 1).map((other) => [name, other.name] as const));
+  const tabStop = nodes.find(({ name }) => name === selectedNode) ?? nodes[0];
   return (
-    <div class="ring" data-crowded={nodes.length > 6}>
+    <div
+      class="ring"
+      role="toolbar"
+      aria-label="Nodes"
+      aria-orientation="vertical"
+      data-crowded={nodes.length > 6}
+      data-packed={nodes.length > 7}
+      onKeyDown={moveFocusByArrow}
+    >
       <svg class="ring-links" viewBox={`0 0 ${WIDTH} ${HEIGHT}`} aria-hidden="true">
         {pairs.map(([a, b]) => (
           <Link key={`${a} ${b}`} from={pointOf(a)} to={pointOf(b)} broken={isBroken(a, b)} />
         ))}
       </svg>
       {nodes.map((node) => (
-        <Node key={node.name} node={node} at={pointOf(node.name)} selected={node.name === selectedNode} onSelect={onSelectNode} />
+        <Node
+          key={node.name}
+          node={node}
+          at={pointOf(node.name)}
+          selected={node.name === selectedNode}
+          isTabStop={node === tabStop}
+          onSelect={onSelectNode}
+        />
       ))}
       {messages.map((message) => (
         <button
           key={message.id}
           type="button"
           class="ring-message"
+          tabIndex={-1}
           data-kind={message.kind}
           data-response={message.isResponse}
           data-symbol={message.symbol}
@@ -80,10 +98,11 @@ interface NodeProps {
   readonly node: NodeView;
   readonly at: Point;
   readonly selected: boolean;
+  readonly isTabStop: boolean;
   readonly onSelect: ((name: string) => void) | undefined;
 }
 
-function Node({ node, at, selected, onSelect }: NodeProps) {
+function Node({ node, at, selected, isTabStop, onSelect }: NodeProps) {
   const { name, condition, role, currentTerm, votedFor, timer, notes = [] } = node;
   // With reduced motion, the timer drains in steps.
   const left = timer === undefined || !reducedMotion.value ? timer : Math.ceil(timer * 4) / 4;
@@ -91,6 +110,7 @@ function Node({ node, at, selected, onSelect }: NodeProps) {
     <button
       type="button"
       class="ring-node term"
+      tabIndex={isTabStop ? 0 : -1}
       style={{ ...position(at), ...termStyle(currentTerm ?? 0) }}
       data-node={name}
       data-role={role}

@@ -1,4 +1,5 @@
 import { render } from "preact";
+import { keepFocus } from "../ui/focus.js";
 import { loadFromUrl, openFile, step, togglePlaying } from "./state.js";
 import { App } from "./views/app.js";
 
@@ -27,5 +28,6 @@ addEventListener("drop", (event) => {
 // The event arrives a moment after the change, by which time playback may have overwritten the address.
 addEventListener("hashchange", ({ newURL }) => loadFromUrl(newURL));
 
+keepFocus();
 loadFromUrl();
 render(<App />, document.body);

@@ -23,8 +23,8 @@ export const speed = signal(1);
 export const showsMinor = signal(false);
 /** True while the worker executes anything other than playback. */
 export const isBusy = signal(false);
-/** A rejected link, file or action. */
-export const problem = signal<{ readonly title: string; readonly text: string } | null>(null);
+/** A rejected link, file or action. A rejected link stays in the address bar, where the user can correct it. */
+export const problem = signal<{ readonly title: string; readonly text: string; readonly isInUrl?: true } | null>(null);
 /** Why the worker is not running. */
 export const failure = signal<string | null>(null);
 export const selectedMessage = signal<MessageFrame | null>(null);
@@ -62,6 +62,8 @@ function onResponse(command: Command, response: Response): void {
       problem.value = { title, text: response.error };
       return;
     }
+    const culprit = response.frame.nodes.find(({ failedIndex }) => failedIndex !== undefined);
+    if (culprit !== undefined) selectNode(culprit.name);
     frame.value = response.frame;
     horizon.value = response.horizon;
     end = response.end;
@@ -88,8 +90,12 @@ export function currentUrl(): string {
 
 function updateUrl(): void {
   urlTimer = null;
-  // Keep a rejected link in the address bar, where the user can correct it.
-  if (problem.value === null && !isBusy.value) window.history.replaceState(null, "", currentUrl());
+  if (problem.value?.isInUrl !== true && !isBusy.value) window.history.replaceState(null, "", currentUrl());
+}
+
+export function dismissProblem(): void {
+  problem.value = null;
+  updateUrl();
 }
 
 export function load(next: Link, plays = false): void {
@@ -108,7 +114,7 @@ export function loadFromUrl(url = location.href): void {
   } catch (error) {
     if (!(error instanceof InputError)) throw error;
     load(DEFAULT_LINK);
-    problem.value = { title: "This link is invalid", text: `${error.message} A new cluster is shown instead.` };
+    problem.value = { title: "This link is invalid", text: `${error.message} A new cluster is shown instead.`, isInUrl: true };
   }
 }
 

@@ -18,10 +18,20 @@ type ButtonProps = ButtonHTMLAttributes<HTMLButtonElement> & {
   readonly label?: string;
 };
 
-export function Button({ variant = "normal", icon, label, children, ...rest }: ButtonProps) {
+const DISABLED = { "aria-disabled": true, onClick: (event: Event) => event.preventDefault() };
+
+/** A disabled button stays focusable, because a button that disables itself would otherwise lose the keyboard's focus. */
+export function Button({ variant = "normal", icon, label, disabled, children, ...rest }: ButtonProps) {
   const shape = children === undefined ? " icon-only" : "";
   return (
-    <button type="button" class={`button ${variant}${shape}`} aria-label={label} title={label} {...rest}>
+    <button
+      type="button"
+      class={`button ${variant}${shape}`}
+      aria-label={label}
+      title={label}
+      {...rest}
+      {...(disabled === true && DISABLED)}
+    >
       {icon !== undefined && <Icon name={icon} />}
       {children}
     </button>
@@ -66,7 +76,9 @@ export function Panel({ title, aside, flush = false, class: name = "", children 
   return (
     <section class={`panel ${name}`} aria-labelledby={id}>
       <div class="panel-header">
-        <h2 id={id}>{title}</h2>
+        <h2 id={id} tabIndex={-1}>
+          {title}
+        </h2>
         {aside}
       </div>
       <div class={flush ? "panel-body flush" : "panel-body"}>{children}</div>

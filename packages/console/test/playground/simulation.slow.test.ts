@@ -89,6 +89,49 @@ describe("actions", () => {
     expect(titles(after(...actions))).toContain(title);
   });
 
+  test.each([
+    [["write b"], "c applied entry 2", true],
+    [["write b"], "c appended entry 2", true],
+    [["crash e", "write a", "write a", "restart e"], "e caught up on entries 2–3", undefined],
+    [["crash e", "remove e", "restart e", "heal", "heal", "heal"], "e shut down", undefined],
+  ])("%j lists: %s", (actions, title, isMinor) => {
+    const found = after(...actions).events.filter((event) => plain(event.title) === title);
+    expect(found.map(({ minor }) => minor)).toEqual([isMinor]);
+  });
+
+  test.each([
+    [
+      "crash a,crash b,crash c,heal,write d",
+      "There is no majority, so there is no leader. Of 5 voters, d can reach only d and e.",
+    ],
+    ["partition ab,write a", /^There is no majority on this side .* only a and b\.$/],
+    ["pause a,pause b,pause c,heal,read d", /^There is no majority/],
+    ["partition f,add f,add g", "The node reports: another membership change is in progress."],
+  ])("the failure after %s is explained in terms of the cluster", (actions, why) => {
+    const player = after(...actions.split(","));
+    player.seek(player.now + 1_000_000);
+    expect(plain(player.events.findLast(({ tone }) => tone === "bad")?.why ?? "")).toMatch(why);
+  });
+
+  test("a write that the leader has appended before it loses its majority may still take effect", () => {
+    const player = new SimulationPlayer(parseLink("#t=1500000&do=0.timeout.a_300000.partition.ab_300000.write.a"));
+    expect(player.events.findLast(({ tone }) => tone === "bad")?.why).toMatch(/^There is no majority.*may still take effect/);
+  });
+
+  test("a node that has applied nothing writes no snapshot", () => {
+    const player = new SimulationPlayer(parseLink("#t=50000&do=0.snapshot.a"));
+    expect(titles(player)).toContain("Nothing to snapshot yet");
+    expect(player.events.at(-1)?.why).toBe("This node has not applied any entry yet, so it has no state to snapshot.");
+  });
+
+  test("a node counts as running only once it has read its disk", () => {
+    const player = after("write a", "crash b");
+    player.act({ kind: "restart", target: "b" });
+    expect(nodeOf(player, "b")).toMatchObject({ condition: "starting", isRunning: false });
+    player.seek(player.now + 50_000);
+    expect(nodeOf(player, "b")).toMatchObject({ condition: "up", isRunning: true });
+  });
+
   test("a slow disk delays a follower's sync, but not the commit", () => {
     const player = after("slowDisk b");
     player.act({ kind: "write", target: "a" });

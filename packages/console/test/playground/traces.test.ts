@@ -1,10 +1,11 @@
 /** Opens the files of `quorate simulate` in the playground's engine. */
-import { drawPlan, printTrace, type TraceRecord } from "@quorate/raft/sim";
+import { drawPlan, printFailedTrace, printTrace, type StartRecord, type TraceRecord } from "@quorate/raft/sim";
 import { createTestCluster } from "@quorate/raft/testing";
 import { expect, test } from "vitest";
 import { Registers } from "../../../raft/src/sim/workloads/registers.js";
 import { Finding, forgetfulRegisters, World } from "../../src/playground/engine/raft.js";
 import { Session } from "../../src/playground/engine/session.js";
+import { TracePlayer } from "../../src/playground/engine/trace-player.js";
 import type { Command, Update } from "../../src/playground/model/frame.js";
 import { MAX_FILE_BYTES } from "../../src/playground/model/limits.js";
 import { DEFAULT_LINK } from "../../src/playground/model/link.js";
@@ -12,13 +13,14 @@ import { DEFAULT_LINK } from "../../src/playground/model/link.js";
 const plan = drawPlan(1);
 const records: TraceRecord[] = [];
 let finding = "";
+const world = new World({ plan, workload: forgetfulRegisters, trace: (record) => records.push(record) });
 try {
-  new World({ plan, workload: forgetfulRegisters, trace: (record) => records.push(record) }).run();
+  world.run();
 } catch (error) {
   if (!(error instanceof Finding)) throw error;
   finding = error.complaint;
 }
-const text = printTrace(records, finding);
+const text = printFailedTrace(records, finding, world.culprit);
 const open = (...parts: BlobPart[]): Command => ({ type: "open", file: new File(parts, "run") });
 
 async function playToEnd(command: Command): Promise<Update> {
@@ -34,8 +36,27 @@ test.each([
 ])("a failing run %s plays up to its finding", async (_name, content) => {
   const { frame, history } = await playToEnd(open(content));
   expect(finding).not.toBe("");
-  expect(frame).toMatchObject({ at: records.length, violation: finding });
+  expect(frame.violation).toBe(finding);
   expect(history?.events.at(-1)).toMatchObject({ why: finding, tone: "bad" });
+  const [marked, ...others] = frame.nodes.filter(({ failedIndex }) => failedIndex !== undefined);
+  expect(others).toEqual([]);
+  expect(finding).toContain(`${marked?.name} `);
+  expect(marked?.failedIndex).toBe(world.culprit?.index);
+});
+
+test("playback stops at the entry that failed, even in the middle of a batch or early in a long log", () => {
+  const configuration = { voters: ["a"], votersOutgoing: [], learners: [] };
+  const entries = Array.from({ length: 300 }, (_, at) => ({ index: at + 1, term: 1, type: "command", digest: at }) as const);
+  const start = { ...(records[0] as StartRecord), node: "a", currentTerm: 1, commitIndex: 300, entries };
+  const batch = entries.map((entry) => ({ type: "apply", node: "a", entry }) as const);
+  const trace = { records: [{ ...start, snapshot: { ...start.snapshot, configuration } }, ...batch], note: "" };
+  const player = new TracePlayer("run", { ...trace, violation: "wrong", culprit: { node: "a", index: 9 } });
+  expect(player.frame().nodes[0]?.failedIndex).toBeUndefined();
+  player.seek(player.end);
+  expect(player.frame().nodes).toMatchObject([
+    { lastApplied: 9, failedIndex: 9, entries: expect.arrayContaining([{ index: 9, term: 1, label: "cmd" }]) },
+  ]);
+  expect(player.events.filter(({ minor }) => minor !== true).at(-2)?.title).toBe("‹a› applied entry 9");
 });
 
 test("a trace stops at the first step that the reference model rejects", async () => {
@@ -66,7 +87,7 @@ test("a node shows the entries that it applies, and a message is shown in flight
   const frameAt = async (to: number) => ((await session.handle({ type: "seek", to })) as Update).frame;
   const received = records.findIndex(({ type }) => type === "receive");
   expect((await frameAt(received)).messages.length - (await frameAt(received + 1)).messages.length).toBe(1);
-  const position = records.findLastIndex(({ type }) => type === "apply");
+  const position = records.findIndex(({ type }) => type === "apply");
   const record = records[position];
   if (record?.type !== "apply") throw new Error("nothing was applied");
   const node = (await frameAt(position + 1)).nodes.find(({ name }) => record.node.startsWith(`${name}#`));
@@ -79,7 +100,10 @@ const manyNodes = Array.from({ length: 17 }, (_, index) => ({ ...records[0], nod
 test.each([
   ["empty", "", "there is no header"],
   ["not JSON", "hello", "line 1: not JSON"],
-  ["truncated", text.slice(0, text.indexOf("\n", 2000) - 5), "not JSON"],
+  ["cut within a line", text.slice(0, text.indexOf("\n", 2000) - 5), "The file is incomplete"],
+  ["cut after a line", text.split("\n", 60).join("\n"), `The file is incomplete: it has 59 of ${records.length} records`],
+  ["a truncated plan", JSON.stringify(plan, null, 1).slice(0, 500), "The file is incomplete"],
+  ["a damaged plan", JSON.stringify(plan, null, 1).replace(",", ""), "not a valid plan"],
   ["only a header", printTrace([]), "no records"],
   ["an invalid record", `${printTrace([])}{"type":"stop"}`, 'line 2: stop: "node" must be a string'],
   ["too many nodes", printTrace(manyNodes), "17 nodes, and the limit is 16"],

@@ -18,6 +18,8 @@ export interface Witness extends LogEnd {
   readonly role: Role;
   readonly currentTerm: number;
   readonly votedFor: string | null;
+  /** The highest index that the node knows to be committed. */
+  readonly commitIndex: number;
   /** The nodes that granted their vote or pre-vote for a term. */
   supportersIn(kind: "vote" | "pre-vote", term: number): readonly string[];
   /** The end of a candidate's log, according to its latest request. */
@@ -197,6 +199,12 @@ function explainReplication(event: NodeEvent, node: Witness): Explanation | null
   switch (event.type) {
     case "entriesAppended": {
       const title = `‹${name}› appended ${entriesText(event.first, event.last)}`;
+      if (!leads && event.first <= node.commitIndex)
+        return major(
+          "nextIndex",
+          `‹${name}› caught up on ${entriesText(event.first, event.last)}`,
+          `Entry ${event.first} was committed without ‹${name}›, so the leader sent what ‹${name}› had missed.`,
+        );
       if (!leads) return minor("logMatching", title, `‹${name}›'s log matches the leader's up to index ${event.first - 1}.`);
       return node.entryTypeAt(event.first) === "noop"
         ? major(
@@ -333,6 +341,22 @@ export function explainRestart(node: Witness): Explanation {
   const vote = node.votedFor === null ? "no vote" : `its vote for ‹${nameOf(node.votedFor)}›`;
   const why = `Its disk holds term ${node.currentTerm}, ${vote}, and a log up to index ${node.lastLogIndex}.`;
   return major("restart", `‹${node.name}› started as a follower`, why);
+}
+
+export function explainApply(name: string, index: number): Explanation {
+  return minor(
+    "followCommit",
+    `‹${name}› applied entry ${index}`,
+    `Entry ${index} is committed, so ‹${name}›'s state machine executes it.`,
+  );
+}
+
+export function explainExit(name: string): Explanation {
+  return major(
+    "removed",
+    `‹${name}› shut down`,
+    `‹${name}› has learned that it was removed from the cluster, so its process exits.`,
+  );
 }
 
 export function explainViolation(violation: string): Explanation {

@@ -3,6 +3,7 @@
 export { errorMessage } from "../../../../raft/src/core/error-message.js";
 export type { Message, Raft, Role } from "../../../../raft/src/core/index.js";
 export { decodeConfiguration } from "../../../../raft/src/core/index.js";
+export { hasQuorum } from "../../../../raft/src/core/membership/quorum.js";
 export type { WantedChange } from "../../../../raft/src/runtime/group/membership/membership.js";
 export { submitChange, submitProposal, submitRead, submitTransfer } from "../../../../raft/src/runtime/group/requests.js";
 export type { CommittedEntry, NodeEvent, RaftError, StateMachine } from "../../../../raft/src/runtime/index.js";
@@ -28,7 +29,7 @@ export {
 } from "../../../../raft/src/sim/index.js";
 export type { Member, NodeInstance } from "../../../../raft/src/sim/member.js";
 export { FAIR_WEATHER, VirtualNetwork } from "../../../../raft/src/sim/ports/virtual-network.js";
-export type { TraceMessage } from "../../../../raft/src/sim/reference/trace.js";
+export type { Culprit, TraceMessage } from "../../../../raft/src/sim/reference/trace.js";
 export { Coverage } from "../../../../raft/src/sim/reports/coverage.js";
 export { EventHash } from "../../../../raft/src/sim/reports/event-hash.js";
 export { World } from "../../../../raft/src/sim/world.js";

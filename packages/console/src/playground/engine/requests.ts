@@ -2,6 +2,7 @@
 import type { RuleId } from "../model/rules.js";
 import {
   firstAddress,
+  hasQuorum,
   type NodeInstance,
   type RaftError,
   submitChange,
@@ -11,10 +12,12 @@ import {
 } from "./raft.js";
 import { COMMAND_BYTES, type Register, writeCommand } from "./register.js";
 import type { Sandbox } from "./sandbox.js";
-import { mentionsOf, sentence } from "./words.js";
+import { mentionsOf, nameOf, sentence } from "./words.js";
 
 const TIMEOUT_MS = 1000;
 const CHANGE_TIMEOUT_MS = 5000;
+/** The errors that the lack of a leader can cause. */
+const NEEDS_LEADER: ReadonlySet<RaftError["code"]> = new Set(["timeout", "notLeader", "leadershipLost"]);
 
 /** The client's view of a request. */
 export interface Pending {
@@ -36,7 +39,25 @@ function submit(sandbox: Sandbox, name: string | null, title: string, why: strin
 
 function failed(sandbox: Sandbox, name: string | null, what: string, error: RaftError, rule: RuleId): void {
   const title = error.outcome === "unknown" ? `The outcome of ${what} is unknown` : sentence(`${what} failed`).slice(0, -1);
-  sandbox.record(name, { title, why: `The node reports: ${error.message}`, rule, tone: "bad" });
+  const minority = name === null || !NEEDS_LEADER.has(error.code) ? null : explainMinority(sandbox, name);
+  // What follows the cause in the message is advice on options and calls that the playground does not have.
+  const cause = `The node reports: ${error.message.split(/[:;] /, 1)[0]}.`;
+  const sequel = error.outcome === "unknown" ? " The request may still take effect." : "";
+  sandbox.record(name, { title, why: (minority ?? cause) + sequel, rule: minority === null ? rule : "majority", tone: "bad" });
+}
+
+/** Returns null if the node can reach a majority of the voters. */
+function explainMinority(sandbox: Sandbox, name: string): string | null {
+  const configuration = sandbox.raftOf(name)?.configuration;
+  if (configuration === undefined || configuration.voters.length === 0) return null;
+  const { partition } = sandbox.wires;
+  const isReachable = (other: string): boolean =>
+    sandbox.node(other).instance?.clock.isPaused === false && partition.includes(other) === partition.includes(name);
+  const voters = [...new Set([...configuration.voters, ...configuration.votersOutgoing])];
+  const reached = voters.filter((id) => isReachable(nameOf(id)));
+  if (hasQuorum(configuration, (id) => reached.includes(id))) return null;
+  const where = partition.length === 0 ? "" : " on this side of the partition";
+  return `There is no majority${where}, so there is no leader. Of ${voters.length} voters, ‹${name}› can reach only ${mentionsOf(reached)}.`;
 }
 
 export function write(sandbox: Sandbox, name: string, bytes = COMMAND_BYTES): Pending {
@@ -125,8 +146,9 @@ export function changeMembers(sandbox: Sandbox, add: readonly string[], remove: 
 export function snapshot(sandbox: Sandbox, name: string): void {
   submit(sandbox, name, `An operator asked ‹${name}› for a snapshot`, "Each node takes snapshots on its own.", (host) =>
     host.running?.snapshots.takeNow((error) => {
-      if (error !== null)
-        sandbox.record(name, { title: "The snapshot failed", why: error.message, rule: "snapshot", tone: "bad" });
+      if (error === null) return;
+      const title = sandbox.raftOf(name)?.lastApplied === 0 ? "Nothing to snapshot yet" : "The snapshot failed";
+      sandbox.record(name, { title, why: sentence(error.message), rule: "snapshot", tone: "warn" });
     }),
   );
 }

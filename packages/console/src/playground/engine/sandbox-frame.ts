@@ -26,7 +26,8 @@ const EMPTY_LOG = { entries: [], logStart: 0, lastLogIndex: 0, durableIndex: 0, 
 function nodeFrame(node: Node, raft: Raft | undefined, leader: Raft | null): NodeFrame {
   const { name, instance } = node;
   const hasSlowDisk = node.virtualDisk.faults.extraSyncMicros > 0;
-  const common = { name, condition: conditionOf(node), hasSlowDisk, notes: hasSlowDisk ? ["slow disk"] : [] };
+  const isRunning = (instance?.host.running ?? null) !== null;
+  const common = { name, condition: conditionOf(node), isRunning, hasSlowDisk, notes: hasSlowDisk ? ["slow disk"] : [] };
   if (raft === undefined) return { ...common, role: null, currentTerm: null, ...EMPTY_LOG };
   const progress = leader?.progress.get(raft.id);
   const deadline = common.condition === "up" ? raft.electionDeadline : null;

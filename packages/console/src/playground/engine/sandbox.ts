@@ -7,7 +7,7 @@ import type { ExplainedEvent, Explanation, Mark } from "../model/frame.js";
 import { ELECTION_MICROS, NAMES } from "../model/limits.js";
 import type { Setup } from "../model/link.js";
 import { Ballots } from "./ballots.js";
-import { explain, explainRestart, explainViolation, type Witness } from "./explain.js";
+import { explain, explainApply, explainExit, explainRestart, explainViolation, type Witness } from "./explain.js";
 import { planFor } from "./plan.js";
 import {
   ApplyOrderChecker,
@@ -24,10 +24,12 @@ import {
   ruleObserver,
   Scheduler,
   STORAGE_WARNINGS,
+  type TraceRecord,
   traceCheck,
 } from "./raft.js";
 import { Register } from "./register.js";
 import { Wires } from "./wires.js";
+import { nameOf } from "./words.js";
 
 export type Node = Member<Register>;
 
@@ -71,7 +73,7 @@ export class Sandbox {
       coverage: new Coverage(),
       observers: [this.#observer(), ruleObserver(new RaftRules(complain), new PersistentStateChecker(complain))],
       complain,
-      trace: traceCheck({}, complain),
+      trace: traceCheck({ trace: (record) => this.#traced(record) }, complain),
       withoutSync: false,
       instanceEnded: () => {},
       report: () => {},
@@ -137,6 +139,11 @@ export class Sandbox {
     this.afterStep?.();
   }
 
+  /** Applying an entry is not an event of the node, so it comes from the trace. */
+  #traced(record: TraceRecord): void {
+    if (record.type === "apply") this.record(nameOf(record.node), explainApply(nameOf(record.node), record.entry.index));
+  }
+
   #violated(text: string): void {
     if (this.violation !== null) return;
     this.violation = text;
@@ -197,6 +204,7 @@ export class Sandbox {
       },
       // A removed node has exited, and its disk was wiped. It stays off the ring until it is added again.
       wiped: (name) => {
+        this.record(name, explainExit(name));
         this.node(name).keptDown = true;
         this.present.delete(name);
         this.cores.delete(name);
@@ -206,12 +214,13 @@ export class Sandbox {
 
   #witness(name: string, raft: Raft): Witness {
     const ballots = this.#ballots.get(name);
-    const { role, currentTerm, votedFor, lastLogIndex, lastLogTerm } = raft;
+    const { role, currentTerm, votedFor, commitIndex, lastLogIndex, lastLogTerm } = raft;
     return {
       name,
       role,
       currentTerm,
       votedFor,
+      commitIndex,
       lastLogIndex,
       lastLogTerm,
       supportersIn: (kind, term) => ballots?.supportersIn(kind, term) ?? [],

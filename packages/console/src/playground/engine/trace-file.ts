@@ -1,6 +1,7 @@
 /** Reads the two kinds of files that `quorate simulate` writes: a trace, and a plan, which is run again to produce a trace. */
 import { InputError, MAX_FILE_BYTES, MAX_TRACE_NODES, MAX_TRACE_RECORDS } from "../model/limits.js";
 import {
+  type Culprit,
   errorMessage,
   Finding,
   forgetfulRegisters,
@@ -18,11 +19,15 @@ export interface Trace {
   /** The records up to the violation. */
   readonly records: readonly TraceRecord[];
   readonly violation: string | null;
+  /** The node and the entry that the violation is about, if they are known. Index 0 stands for no entry. */
+  readonly culprit?: Culprit | undefined;
   /** Where the verdict comes from. */
   readonly note: string;
 }
 
 const REMEDY = "Choose a .trace.jsonl or .plan.json file from quorate simulate.";
+const INCOMPLETE = "The file is incomplete";
+const COPY_AGAIN = "Copy it again, or repeat the run of quorate simulate.";
 const MAX_VIOLATION_CHARACTERS = 2000;
 
 /** Throws an InputError if the file is not a valid trace or plan. */
@@ -33,11 +38,28 @@ export async function readTrace(file: Blob): Promise<Trace> {
     );
   const text = decode(new Uint8Array(await file.arrayBuffer()));
   const whole = jsonIn(text);
+  checkComplete(text, whole !== null);
   const trace = whole !== null && "incidents" in whole ? runPlan(whole) : checkTrace(text);
   if (trace.records.length === 0) throw new InputError(`It has no records. ${REMEDY}`);
   const nodes = new Set(trace.records.map(({ node }) => nameOf(node))).size;
   if (nodes > MAX_TRACE_NODES) throw new InputError(`It has ${nodes} nodes, and the limit is ${MAX_TRACE_NODES}.`);
   return { ...trace, violation: trace.violation?.slice(0, MAX_VIOLATION_CHARACTERS) ?? null };
+}
+
+/** The finding in the header of a truncated trace would be shown for records that do not lead to it. */
+function checkComplete(text: string, isJson: boolean): void {
+  const lines = text.split("\n").filter((line) => line.trim() !== "");
+  const expected = jsonIn(lines[0] ?? "")?.["records"];
+  if (!isJson && text.trimStart().startsWith("{") && jsonIn(lines.at(-1) ?? "") === null && lines.at(-1)?.trimEnd() !== "}")
+    throw new InputError(`${INCOMPLETE}: it ends in the middle of a record or a plan. ${COPY_AGAIN}`);
+  if (!isJson && lines[0]?.trim() === "{") throw new InputError(`It is not a valid plan, because it is not JSON. ${REMEDY}`);
+  if (typeof expected === "number" && lines.length - 1 < expected)
+    throw new InputError(`${INCOMPLETE}: it has ${lines.length - 1} of ${expected} records. ${COPY_AGAIN}`);
+}
+
+function culpritIn(header: Record<string, unknown> | null): Culprit | undefined {
+  const { node, index } = (header?.["culprit"] ?? {}) as Record<string, unknown>;
+  return typeof node === "string" && typeof index === "number" && Number.isSafeInteger(index) ? { node, index } : undefined;
 }
 
 function decode(bytes: Uint8Array): string {
@@ -73,12 +95,19 @@ function checkTrace(text: string): Trace {
       return {
         records: records.slice(0, index + 1),
         violation,
+        culprit: { node: nameOf(record.node), index: record.type === "apply" ? record.entry.index : 0 },
         note: `The reference model of Raft rejects record ${index + 1}.`,
       };
   }
-  const finding = jsonIn(/\S.*/.exec(text)?.[0] ?? "")?.["finding"];
+  const header = jsonIn(/\S.*/.exec(text)?.[0] ?? "");
+  const finding = header?.["finding"];
   return typeof finding === "string"
-    ? { records, violation: finding, note: "The simulator reported a violation after the last record." }
+    ? {
+        records,
+        violation: finding,
+        culprit: culpritIn(header),
+        note: "The simulator reported the violation.",
+      }
     : { records, violation: null, note: "The reference model of Raft accepts every record, and the file reports no violation." };
 }
 
@@ -115,8 +144,10 @@ function runWorkload(plan: Plan, workload: typeof registers): Trace {
   const trace = (record: TraceRecord): void => {
     if (records.push(record) > MAX_TRACE_RECORDS) throw tooLong();
   };
+  let world: Pick<World<never, never>, "run" | "culprit"> | undefined;
   try {
-    const { hash } = new World({ plan, workload, trace }).run();
+    world = new World({ plan, workload, trace });
+    const { hash } = world.run();
     return {
       records,
       violation: null,
@@ -130,6 +161,11 @@ function runWorkload(plan: Plan, workload: typeof registers): Trace {
       error.cause instanceof TypeError ||
       error.cause instanceof RangeError;
     if (isBroken) throw new InputError(`The plan cannot be run (${errorMessage(error)}). ${REMEDY}`);
-    return { records, violation: error.complaint, note: `The plan fails with the workload ${workload.name}.` };
+    return {
+      records,
+      violation: error.complaint,
+      culprit: world?.culprit,
+      note: `The plan fails with the workload ${workload.name}.`,
+    };
   }
 }

@@ -24,6 +24,8 @@ export class TraceNode {
   #currentTerm: number;
   #votedFor: string | null;
   #commitIndex: number;
+  /** The commit index that the leader sent last. A trace records it before the node's own commit index moves. */
+  #leaderCommit = 0;
   #lastApplied: number;
   #durableIndex: number;
   #logStart: number;
@@ -54,6 +56,7 @@ export class TraceNode {
       case "send":
         return this.#ballots.sent(record.message);
       case "receive":
+        if (record.message.type === "AppendEntries") this.#leaderCommit = record.message.leaderCommit;
         return this.#ballots.received(nameOf(record.from), record.message);
       case "roleChanged":
         this.#role = record.role;
@@ -106,6 +109,7 @@ export class TraceNode {
       currentTerm: this.#currentTerm,
       votedFor: this.#votedFor,
       lastLogIndex: this.#lastLogIndex,
+      commitIndex: Math.max(this.#commitIndex, this.#leaderCommit),
       lastLogTerm: this.#entries.at(-1)?.term ?? 0,
       supportersIn: (kind, term) => this.#ballots.supportersIn(kind, term),
       ballotOf: (candidate) => this.#ballots.ballotOf(candidate),
@@ -114,16 +118,20 @@ export class TraceNode {
     };
   }
 
-  frame(): NodeFrame {
+  /** Of a long log, the frame has the latest entries, or those around the index `focus`. */
+  frame(focus = 0): NodeFrame {
+    const last = focus === 0 ? this.#lastLogIndex : focus + SHOWN_ENTRIES / 2;
+    const entries = this.#entries.slice(0, this.#entries.findLastIndex(({ index }) => index <= last) + 1).slice(-SHOWN_ENTRIES);
     const { voters, votersOutgoing, learners } = this.#configuration;
     const isMember = [voters, votersOutgoing, learners].some((ids) => ids.includes(this.#id));
     return {
       name: nameOf(this.#id),
       condition: !this.#isUp ? "down" : isMember || this.#role === "leader" ? "up" : "outside",
+      isRunning: this.#isUp,
       role: learners.includes(this.#id) ? "learner" : this.#role,
       currentTerm: this.#currentTerm,
       votedFor: this.#votedFor === null ? null : nameOf(this.#votedFor),
-      entries: this.#entries.slice(-SHOWN_ENTRIES).map(({ index, term, type }) => ({ index, term, label: LABELS[type] })),
+      entries: entries.map(({ index, term, type }) => ({ index, term, label: LABELS[type] })),
       logStart: this.#logStart,
       lastLogIndex: this.#lastLogIndex,
       durableIndex: this.#durableIndex,

@@ -1,6 +1,6 @@
 /** Plays a trace. A trace has no timestamps, so the time is the number of records played. */
 import type { ExplainedEvent, Explanation, Frame, History, Mark, NodeFrame } from "../model/frame.js";
-import { explain, explainRestart, explainViolation } from "./explain.js";
+import { explain, explainApply, explainRestart, explainViolation } from "./explain.js";
 import { type Flight, messageFrames } from "./flights.js";
 import type { Player } from "./player.js";
 import type { TraceRecord } from "./raft.js";
@@ -25,9 +25,10 @@ export class TracePlayer implements Player {
   readonly #nodes = new Map<string, TraceNode>();
 
   constructor(name: string, trace: Trace) {
-    const { records, violation } = trace;
+    const { violation } = trace;
+    const records = untilFailure(trace);
     this.#name = name;
-    this.#trace = trace;
+    this.#trace = { ...trace, records };
     this.#names = [...new Set(records.map(({ node }) => nameOf(node)))].sort();
     this.horizon = records.length;
     this.end = records.length;
@@ -37,7 +38,7 @@ export class TracePlayer implements Player {
       if (record.type === "send" || record.type === "receive") this.#pair(record, unreceived);
       else this.#describe(record);
     }
-    if (violation !== null) this.#record(null, explainViolation(violation));
+    if (violation !== null) this.#record(trace.culprit?.node ?? null, explainViolation(violation));
     this.seek(0);
     // Begin once the initial members have started.
     this.seek(
@@ -66,13 +67,19 @@ export class TracePlayer implements Player {
   }
 
   frame(): Frame {
+    const isOver = this.now === this.end;
+    const culprit = isOver ? this.#trace.culprit : undefined;
+    const frameOf = (name: string): NodeFrame => {
+      const node = this.#nodes.get(name)?.frame(culprit?.index) ?? notStarted(name);
+      return name === culprit?.node ? { ...node, failedIndex: culprit.index, notes: ["violation"] } : node;
+    };
     return {
       at: this.now,
-      nodes: this.#names.map((name) => this.#nodes.get(name)?.frame() ?? notStarted(name)),
+      nodes: this.#names.map(frameOf),
       messages: messageFrames(this.#flights, this.now).filter(({ to }) => this.#names.includes(to)),
       partition: [],
       hash: null,
-      violation: this.now === this.end ? this.#trace.violation : null,
+      violation: isOver ? this.#trace.violation : null,
     };
   }
 
@@ -125,10 +132,15 @@ export class TracePlayer implements Player {
           node.name,
           explain({ type: "snapshotTaken", lastIncludedIndex: record.lastIncludedIndex, bytes: 0 }, node),
         );
+      case "apply": {
+        const { culprit, records } = this.#trace;
+        const failed = node.name === culprit?.node && record.entry.index === culprit.index && this.now === records.length;
+        const applied = explainApply(node.name, record.entry.index);
+        return this.#record(node.name, failed ? { ...applied, minor: false, tone: "bad" } : applied);
+      }
       case "persist":
       case "persisted":
       case "read":
-      case "apply":
         return;
       default:
         if (record.type === "roleChanged" && record.role === "leader") this.#marks.push({ at: this.now, term: record.term });
@@ -141,7 +153,14 @@ export class TracePlayer implements Player {
   }
 }
 
+/** A whole batch is recorded before it is applied, so the records can go on past the entry that failed. */
+function untilFailure({ records, culprit }: Trace): readonly TraceRecord[] {
+  const isBeyond = (record: TraceRecord): boolean =>
+    record.type === "apply" && nameOf(record.node) === culprit?.node && record.entry.index > culprit.index;
+  return records.slice(0, records.findLastIndex((record) => !isBeyond(record)) + 1);
+}
+
 function notStarted(name: string): NodeFrame {
   const indexes = { logStart: 0, lastLogIndex: 0, durableIndex: 0, commitIndex: 0, lastApplied: 0 };
-  return { name, condition: "starting", role: null, currentTerm: null, entries: [], details: [], ...indexes };
+  return { name, condition: "starting", isRunning: false, role: null, currentTerm: null, entries: [], details: [], ...indexes };
 }

@@ -13,6 +13,8 @@ export interface EntryView {
 }
 
 export interface NodeFrame extends NodeView {
+  /** False while the node is down or starting. The other fields then describe the moment when it stopped. */
+  readonly isRunning: boolean;
   /** The latest entries. */
   readonly entries: readonly EntryView[];
   /** Entries up to this index have been replaced by a snapshot. */
@@ -26,6 +28,8 @@ export interface NodeFrame extends NodeView {
   /** Further state for the inspector. */
   readonly details: readonly Field[];
   readonly hasSlowDisk?: boolean;
+  /** Only on the node that a violation is about: the index of the entry at fault, or 0 if there is none. */
+  readonly failedIndex?: number;
 }
 
 export interface MessageFrame extends MessageView {

@@ -3,7 +3,7 @@ import { useRef } from "preact/hooks";
 import { AppHeader, Button, Empty, Notice } from "../../ui/components.js";
 import { DEFAULT_LINK, scenarioLink } from "../model/link.js";
 import { isScenarioId, SCENARIO_IDS, SCENARIOS } from "../model/scenarios.js";
-import { currentUrl, failure, history, isBusy, link, load, loadFromUrl, openFile, problem } from "../state.js";
+import { currentUrl, dismissProblem, failure, history, isBusy, link, load, loadFromUrl, openFile, problem } from "../state.js";
 import { Actions } from "./actions.js";
 import { ClusterPanel } from "./cluster-panel.js";
 import { Events } from "./events.js";
@@ -63,12 +63,9 @@ function Problems() {
       </div>
     );
   if (problem.value === null) return null;
-  const dismiss = (): void => {
-    problem.value = null;
-  };
   return (
     <div class="problem">
-      <Notice tone="bad" title={problem.value.title} onDismiss={dismiss}>
+      <Notice tone="bad" title={problem.value.title} onDismiss={dismissProblem}>
         {problem.value.text}
       </Notice>
     </div>

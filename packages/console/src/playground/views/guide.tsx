@@ -115,7 +115,7 @@ function TraceGuide({ name, note, hasViolation }: Extract<History["origin"], { r
     <Panel title="Trace" class="guide">
       <div class="stack">
         <p>
-          <b>{name}</b> has {horizon.value.toLocaleString("en")} records. {note}
+          <b>{name}</b> has {horizon.value.toLocaleString("en")} records{hasViolation && " up to its violation"}. {note}
         </p>
         <Button variant="primary" icon="next" onClick={() => seek(horizon.value)}>
           {hasViolation ? "Go to the violation" : "Go to the end"}

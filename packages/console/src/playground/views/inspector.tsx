@@ -15,7 +15,7 @@ function NodeInspector({ node }: { readonly node: NodeFrame }) {
   const fields: readonly Field[] = [
     ["currentTerm", node.currentTerm ?? "–"],
     ["votedFor", node.votedFor ?? "null"],
-    ...(isDown ? [] : volatile),
+    ...(node.isRunning ? volatile : []),
   ];
   return (
     <Panel
@@ -29,7 +29,9 @@ function NodeInspector({ node }: { readonly node: NodeFrame }) {
           <p class="muted">x is the replicated state: the last write that this node has applied.</p>
         )}
         <p class="muted">
-          {isDown ? "The node is shown as it was when it stopped." : "Select a node or a message to inspect it."}
+          {node.isRunning
+            ? "Select a node or a message to inspect it."
+            : node.currentTerm !== null && "The term, the vote and the log are from when the node stopped."}
         </p>
       </div>
     </Panel>

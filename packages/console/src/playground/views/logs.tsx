@@ -6,13 +6,13 @@ import { Icon } from "../../ui/icon.js";
 import { termStyle } from "../../ui/theme.js";
 import type { NodeFrame } from "../model/frame.js";
 import { frame } from "../state.js";
+import { reveal } from "./reveal.js";
 import "./logs.css";
 
-/** The width of a column in pixels, with and without a label in each cell. */
-const WIDE_COLUMN = 35;
-const NARROW_COLUMN = 24;
-/** Enough for the logs of Figure 7. */
-const MIN_COLUMNS = 13;
+/** The width in pixels at which a cell's label has its full size. */
+const COLUMN_WIDTH = 35;
+/** Columns shrink to show this many, which is enough for the logs of Figure 7. */
+const FITTED_COLUMNS = 13;
 const INDEX_NAMES = ["commitIndex", "lastApplied", "matchIndex", "nextIndex"];
 
 export function Logs() {
@@ -28,10 +28,15 @@ export function Logs() {
     return () => observer.disconnect();
   }, []);
   const nodes = frame.value?.nodes ?? [];
-  const isWide = width.value >= MIN_COLUMNS * WIDE_COLUMN;
-  const count = Math.max(MIN_COLUMNS, Math.floor(width.value / (isWide ? WIDE_COLUMN : NARROW_COLUMN)));
   // One spare column shows a nextIndex that is past the end of the log.
-  const hidden = Math.max(0, Math.max(0, ...nodes.map(({ lastLogIndex }) => lastLogIndex)) + 1 - count);
+  const needed = Math.max(0, ...nodes.map(({ lastLogIndex }) => lastLogIndex)) + 1;
+  const count = Math.max(Math.min(needed, FITTED_COLUMNS), Math.floor(width.value / COLUMN_WIDTH));
+  const hidden = Math.max(0, needed - count);
+  const failedIndex = Math.max(0, ...nodes.map((node) => node.failedIndex ?? 0));
+  // Centers the entry that a violation is about.
+  useLayoutEffect(() => {
+    offset.value = failedIndex === 0 ? 0 : Math.max(0, needed - failedIndex - Math.floor(count / 2));
+  }, [failedIndex, failedIndex > 0 && count]);
   const back = Math.min(offset.value, hidden);
   const indexes = Array.from({ length: count }, (_, column) => hidden - back + column + 1);
   const scroll = (by: number) => (): void => {
@@ -45,12 +50,12 @@ export function Logs() {
   );
   return (
     <Panel title="Logs" class="logs" flush aside={pager}>
-      <div class="log-rows" data-wide={isWide} data-crowded={nodes.length > 7}>
+      <div class="log-rows" data-crowded={nodes.length > 7}>
         <div class="log-row log-head" aria-hidden="true">
           <span />
           <div class="log-cells" ref={ruler}>
             {indexes.map((index) => (
-              <span key={index}>{isWide || index < 100 || index % 5 === 0 ? index : ""}</span>
+              <span key={index}>{index < 1000 || index % 5 === 0 ? index : ""}</span>
             ))}
           </div>
           <div class="log-indexes">
@@ -80,26 +85,32 @@ export function Logs() {
 }
 
 function Row({ node, indexes }: { readonly node: NodeFrame; readonly indexes: readonly number[] }) {
-  const { name, condition, role, entries, progress } = node;
+  const { name, condition, isRunning, role, entries, progress, failedIndex } = node;
   const isDown = condition === "down";
   // A crash loses commitIndex and lastApplied, which are volatile.
   const values = [
-    ...(isDown ? [undefined, undefined] : [node.commitIndex, node.lastApplied]),
+    ...(isRunning ? [node.commitIndex, node.lastApplied] : [undefined, undefined]),
     progress?.matchIndex,
     progress?.nextIndex,
   ];
   const shown = entries.filter(({ index }) => indexes.includes(index));
-  const description = shown.map(({ index, term, label }) => `${index}: ${label} in term ${term}`).join(", ");
+  const description = shown
+    .map(({ index, term, label }) => `${index}: ${label} in term ${term}${index === failedIndex ? " (the violation)" : ""}`)
+    .join(", ");
   return (
-    <div class="log-row" data-log={name} data-down={isDown}>
+    <div class="log-row" data-log={name} data-down={!isRunning} ref={failedIndex === undefined ? null : reveal}>
       <b title={name}>
         <span>{name}</span>
-        {role === "leader" && !isDown && <Icon name="crown" size={11} />}
+        {role === "leader" && isRunning && <Icon name="crown" size={11} />}
         {isDown && <Icon name="close" size={11} />}
       </b>
       <div class="log-cells" role="img" aria-label={`The log of ${name}. ${description || "No entries in view"}.`}>
         {indexes.map((index) => (
-          <span key={index} data-mark={index === progress?.nextIndex ? "▲" : index === progress?.matchIndex ? "●" : undefined}>
+          <span
+            key={index}
+            data-failed={index === failedIndex}
+            data-mark={index === progress?.nextIndex ? "▲" : index === progress?.matchIndex ? "●" : undefined}
+          >
             <Cell node={node} index={index} />
           </span>
         ))}

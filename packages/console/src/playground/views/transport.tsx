@@ -10,6 +10,7 @@ const SPEEDS = [0.25, 0.5, 1, 2, 4, 10, 40];
 /** The timeline of a young run is at least this long, so that its scale does not change all the time. */
 const MIN_SPAN_MICROS = 500_000;
 const MAX_MARKS = 200;
+const STEP_MICROS = 1000;
 
 export function Transport() {
   return (
@@ -53,6 +54,9 @@ function Timeline() {
   const at = (isBusy.value ? dragged.value : null) ?? frame.value?.at ?? 0;
   const isFixed = isTrace || horizon.value === history.value?.chapters.at(-1)?.at;
   const span = isFixed ? horizon.value : Math.max(1, Math.ceil(horizon.value / MIN_SPAN_MICROS)) * MIN_SPAN_MICROS;
+  const stride = isTrace ? 1 : STEP_MICROS;
+  // The handle stops only at multiples of the stride, and a scenario's outcome lies between two of them.
+  const max = Math.ceil(span / stride) * stride;
   const percent = (time: number): string => `${(100 * time) / span}%`;
   const marks = history.value?.marks.slice(-MAX_MARKS) ?? [];
   const terms = marks.flatMap(({ at, term }) => (term === null ? [] : [{ at, term }]));
@@ -82,11 +86,11 @@ function Timeline() {
         aria-label="Timeline"
         aria-valuetext={timeText(at, isTrace)}
         min={0}
-        max={span}
-        step={isTrace ? 1 : 1000}
-        value={at}
+        max={max}
+        step={stride}
+        value={at >= span ? max : at - (at % stride)}
         onInput={({ currentTarget }) => {
-          seek(currentTarget.valueAsNumber);
+          seek(Math.min(span, currentTarget.valueAsNumber));
           dragged.value = currentTarget.valueAsNumber;
         }}
       />
