@@ -1,33 +1,61 @@
-/** Drives the built pages in a real Chromium. Run `npm run build` first. */
+/** Drives the built pages in a real browser: Chromium, or Firefox with TEST_BROWSER=firefox. Run `npm run build` first. */
 import { existsSync } from "node:fs";
 import axe from "axe-core";
-import { type Browser, chromium, type Page } from "playwright-core";
+import { type Browser, chromium, firefox, type LaunchOptions, type Page } from "playwright-core";
 
 /** The headless shell comes first, because it renders the same pages with less CPU time. */
-const PROGRAMS = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"];
-const CANDIDATES = [process.env["CHROMIUM"], ...PROGRAMS.map((name) => `/usr/bin/${name}`)];
-const executablePath = CANDIDATES.find((path) => path !== undefined && existsSync(path));
+const PROGRAMS = {
+  Chromium: ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"],
+  Firefox: ["firefox-esr", "firefox"],
+};
+
+function find(name: keyof typeof PROGRAMS): string | undefined {
+  const candidates = [process.env[name.toUpperCase()], ...PROGRAMS[name].map((program) => `/usr/bin/${program}`)];
+  return candidates.find((path) => path !== undefined && existsSync(path));
+}
+
+/** Put it into the names of tests, so that a pass in one browser does not make up for a skip in the other. */
+export const BROWSER = process.env["TEST_BROWSER"] === "firefox" ? "Firefox" : "Chromium";
 
 /** For `describe.skipIf`. */
-export const chromiumMissing = executablePath === undefined;
-if (chromiumMissing)
-  console.warn("Chromium was not found, so the browser tests are skipped. Install it, or set CHROMIUM to its path.");
+export const browserMissing = find(BROWSER) === undefined;
+export const chromiumMissing = find("Chromium") === undefined;
+if (browserMissing)
+  console.warn(
+    `${BROWSER} was not found, so the browser tests are skipped. Install it, or set ${BROWSER.toUpperCase()} to its path.`,
+  );
 
 /** A name that the browser resolves to loopback, as it would after DNS rebinding. */
 export const REBOUND_HOST = "rebound.test";
 
 const ARGS = ["--disable-gpu", "--no-proxy-server", `--host-resolver-rules=MAP ${REBOUND_HOST} 127.0.0.1`];
 
+type Downloads = Pick<LaunchOptions, "downloadsPath">;
+
 /** Playwright disables the back/forward cache by default, unlike the browsers that people use. */
-export function launchChromium({ cachesPages = false } = {}): Promise<Browser> {
-  if (executablePath === undefined) throw new Error("Chromium was not found: install it, or set CHROMIUM to its path");
-  if (!cachesPages) return chromium.launch({ executablePath, args: ARGS });
+export function launchChromium({
+  cachesPages = false,
+  ...options
+}: Downloads & { cachesPages?: boolean } = {}): Promise<Browser> {
+  const executablePath = find("Chromium") ?? "";
+  if (!cachesPages) return chromium.launch({ ...options, executablePath, args: ARGS });
   // The headless shell has a switch of its own.
   return chromium.launch({
+    ...options,
     executablePath,
     args: [...ARGS, "--enable-bfcache"],
     ignoreDefaultArgs: ["--disable-back-forward-cache"],
   });
+}
+
+/**
+ * An unpatched Firefox is driven through WebDriver BiDi. Playwright 1.65 and later need its command
+ * emulation.setMediaFeaturesOverride, which Firefox ESR 153 lacks. Without it, motion is reduced on every page.
+ */
+export function launchBrowser(options: Downloads = {}): Promise<Browser> {
+  if (BROWSER === "Chromium") return launchChromium(options);
+  const firefoxUserPrefs = { "ui.prefersReducedMotion": 1, "network.dns.localDomains": REBOUND_HOST, "network.proxy.type": 0 };
+  return firefox.launch({ ...options, channel: "moz-firefox", executablePath: find("Firefox") ?? "", firefoxUserPrefs });
 }
 
 export interface PageOptions {
@@ -66,7 +94,19 @@ export async function openPage(browser: Browser, url: string, options: PageOptio
     },
   );
   await page.goto(url);
+  if (theme === "dark") await setTheme(page, theme);
   return { page, problems };
+}
+
+/** Changes the system's theme. Firefox cannot emulate that, so it uses the page's own switch. */
+export async function setTheme(page: Page, theme: "light" | "dark"): Promise<void> {
+  if (BROWSER === "Chromium") return await page.emulateMedia({ colorScheme: theme });
+  await page.evaluate((label) => document.querySelector<HTMLElement>(`[title="${label}"]`)?.click(), `Use the ${theme} theme`);
+}
+
+/** By how many pixels the page is wider than the window. */
+export function overflow(page: Page): Promise<number> {
+  return page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
 }
 
 /** Runs axe on the page as it is now, and returns one line for each violation. */

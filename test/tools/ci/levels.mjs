@@ -46,6 +46,10 @@ const TESTS = [
   `node test/tools/build-etcd.mjs 3.7.5; TESTS=slow WITHOUT_CONTRACT=1 npm test --silent -- --project '!pure' ${SHARD}`,
 ];
 
+/** The tests of logging out need Chromium's own protocol, so they are left out. */
+const PAGE_TESTS = ["playground/browser", "console/page", "console/login", "console/cluster"];
+const IN_FIREFOX = `TEST_BROWSER=firefox npm test --silent -- --maxWorkers 1 ${PAGE_TESTS.map((name) => `packages/console/test/${name}.slow.test.ts`).join(" ")}`;
+
 /**
  * What .ci/run runs on every commit: one stage after another, and the lists of a stage side by side. The commands that are written
  * here are samples of suites that the release check runs in full.
@@ -75,6 +79,7 @@ export const RELEASE = [
   ...COMPATIBILITY,
   PURE_TESTS,
   ...TESTS,
+  IN_FIREFOX,
   `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
   // The count includes Node's own functions, so its limit holds for one version.
   onNode(OLDEST_NODE, "npm run bench --silent -- calls"),

@@ -1,7 +1,7 @@
-/** The console in Chromium, served by an embedded store. Run `npm run build` first. */
+/** The console in a browser, served by an embedded store. Run `npm run build` first. */
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,22 +11,36 @@ import { openStore, type StoreOptions } from "quorate";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import {
   accessibilityViolations,
-  chromiumMissing,
-  launchChromium,
+  BROWSER,
+  browserMissing,
+  launchBrowser,
   openPage,
+  overflow,
   type PageOptions,
   REBOUND_HOST,
+  setTheme,
 } from "../browser.js";
 import { cluster, down, member } from "./states.js";
 
 const MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>';
 
-describe.skipIf(chromiumMissing)("the console", () => {
+describe.skipIf(browserMissing)(`the console in ${BROWSER}`, () => {
   let browser: Browser;
+  let downloadsPath: string;
   beforeAll(async () => {
-    browser = await launchChromium();
+    downloadsPath = mkdtempSync(join(tmpdir(), "quorate-downloads-"));
+    browser = await launchBrowser({ downloadsPath });
   });
-  afterAll(() => browser.close());
+  afterAll(async () => {
+    await browser.close();
+    rmSync(downloadsPath, { recursive: true, force: true });
+  });
+
+  /** Playwright has no download event in Firefox. Both browsers rename a file once it is complete. */
+  const downloads = (): string[] =>
+    readdirSync(downloadsPath)
+      .map((name) => join(downloadsPath, name))
+      .filter((path) => !/\.(crdownload|part)$/.test(path) && Boolean(statSync(path, { throwIfNoEntry: false })?.size));
 
   async function start(options: Partial<StoreOptions>, fragment = "", pageOptions: PageOptions = {}) {
     const folder = mkdtempSync(join(tmpdir(), "quorate-console-"));
@@ -43,10 +57,9 @@ describe.skipIf(chromiumMissing)("the console", () => {
 
   const shows = (page: Page, text: string) => page.getByText(text).first().waitFor();
   const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
-  const overflow = (page: Page) => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
 
   test("renders markup as text, and passes the axe accessibility checks in both themes and every view", async () => {
-    const { page, store, problems } = await start({ console: { actions: true } });
+    const { page, store, problems } = await start({ console: { actions: true } }, "", { reducedMotion: true });
     await store.put(MARKUP, "old");
     await store.put(MARKUP, MARKUP);
     await store.lock(MARKUP);
@@ -64,8 +77,8 @@ describe.skipIf(chromiumMissing)("the console", () => {
     };
     await store.put(`_quorate/jobs/${MARKUP} job`, JSON.stringify(run));
     const check = async (): Promise<void> => {
-      for (const [colorScheme, width] of [["dark", 390] as const, ["light", 1440] as const]) {
-        await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
+      for (const [theme, width] of [["dark", 390] as const, ["light", 1440] as const]) {
+        await setTheme(page, theme);
         await page.setViewportSize({ width, height: 900 });
         expect(await accessibilityViolations(page)).toEqual([]);
         expect(await overflow(page)).toBe(0);
@@ -152,13 +165,37 @@ describe.skipIf(chromiumMissing)("the console", () => {
     await store.put("user/155", "theirs");
     await press(page, "Delete");
     await shows(page, "The key has changed since you opened it");
-    await page.keyboard.press("Escape");
-    await page.locator(".key pre", { hasText: "theirs" }).waitFor();
-    await press(page, "Delete…");
+    expect(await page.locator("dialog pre").textContent()).toBe("theirs");
     await press(page, "Delete");
     await shows(page, "This key does not exist");
+    await page.reload();
     await press(page, "Previous");
     await shows(page, "First 50 of 59 keys");
+    await store.put("user/200", "");
+    await page.getByText("First 50 of 60 keys").waitFor({ timeout: 20_000 });
+  });
+
+  test("keeps a draft through a conflict, and says when the outcome of a write is unknown", async () => {
+    const key = "k".repeat(5000);
+    const fragment = `#keys?key=${encodeURIComponent(btoa(key))}`;
+    const { page, store } = await start({ console: { actions: true } }, fragment, { width: 1366, height: 768 });
+    await store.put(key, "old");
+    await press(page, "Edit…");
+    await page.locator("dialog textarea").fill("mine");
+    await store.put(key, "theirs");
+    await press(page, "Save");
+    await shows(page, "The action failed");
+    expect(await page.locator("dialog pre").textContent()).toBe("theirs");
+    expect(await page.getByRole("dialog").evaluate((dialog) => dialog.scrollHeight - dialog.clientHeight)).toBe(0);
+    expect(await accessibilityViolations(page)).toEqual([]);
+    await page.route("**/api/put", (route) => route.fulfill({ status: 503, body: "etcdserver: request timed out" }), {
+      times: 1,
+    });
+    await press(page, "Save");
+    await shows(page, "The outcome is unknown");
+    await press(page, "Save");
+    await shows(page, "The value was saved");
+    expect(await store.get(key)).toBe("mine");
   });
 
   test("downloads a backup, adds and removes a member, and disarms an alarm", async () => {
@@ -166,17 +203,9 @@ describe.skipIf(chromiumMissing)("the console", () => {
     const { page, store, folder } = await start({ console: { actions: true }, cluster, quotaBytes: 2_000_000 });
     await store.put("large", "x".repeat(1_000_000));
     await press(page, "Download backup…");
-    const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download")]);
-    const restore = [
-      "restore",
-      await download.path(),
-      "--data",
-      join(folder, "restored"),
-      "--name",
-      "r",
-      "--cluster",
-      "r=127.0.0.1:1",
-    ];
+    await press(page, "Download");
+    await expect.poll(downloads).toHaveLength(1);
+    const restore = ["restore", ...downloads(), "--data", join(folder, "restored"), "--name", "r", "--cluster", "r=127.0.0.1:1"];
     expect(execFileSync(process.execPath, [CLI, ...restore], { encoding: "utf8" })).toContain("restored");
 
     const address = `127.0.0.1:${await freePort()}`;

@@ -1,4 +1,4 @@
-/** The built playground in Chromium, served by `quorate playground`. Run `npm run build` first. */
+/** The built playground in a browser, served by `quorate playground`. Run `npm run build` first. */
 
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -10,17 +10,25 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { SimulationPlayer } from "../../src/playground/engine/simulation-player.js";
 import { parseLink } from "../../src/playground/model/link.js";
-import { SCENARIO_IDS } from "../../src/playground/model/scenarios.js";
-import { accessibilityViolations, chromiumMissing, launchChromium, openPage, type PageOptions } from "../browser.js";
+import { SCENARIO_IDS, SCENARIOS } from "../../src/playground/model/scenarios.js";
+import {
+  accessibilityViolations,
+  BROWSER,
+  browserMissing,
+  launchBrowser,
+  openPage,
+  overflow,
+  type PageOptions,
+} from "../browser.js";
 import { eventNamed, press, runUntil, servePlayground, settled, stateOf } from "./page.js";
 
-describe.skipIf(chromiumMissing)("the playground", () => {
+describe.skipIf(browserMissing)(`the playground in ${BROWSER}`, () => {
   let browser: Browser;
   let server: Awaited<ReturnType<typeof servePlayground>>;
 
   beforeAll(async () => {
     server = await servePlayground();
-    browser = await launchChromium();
+    browser = await launchBrowser();
   });
 
   afterAll(async () => {
@@ -132,6 +140,8 @@ describe.skipIf(chromiumMissing)("the playground", () => {
     await press(page, "Run");
     const violation = (await page.getByRole("alert").textContent())?.replace("Invariant violated", "WRONG: ");
     expect(finding.story.at(-1)).toContain(violation);
+    expect(violation).toContain(`${await page.locator('.ring-node[aria-pressed="true"]').getAttribute("data-node")} `);
+    expect(await page.locator('.log-cells [data-failed="true"]').count()).toBe(1);
     expect(await accessibilityViolations(page)).toEqual([]);
   });
 
@@ -152,6 +162,54 @@ describe.skipIf(chromiumMissing)("the playground", () => {
     await press(page, "Next event");
     expect(await page.getByRole("alert").locator("img, b").count()).toBe(0);
     expect(await eventNamed(page, "election timer expired").count()).toBe(1);
+    await press(page, "Dismiss");
+    await sharedFragment(page);
+  });
+
+  test("the keyboard reaches Run and a scenario's outcome in a few presses, and never loses the focus", async () => {
+    const page = await open("#t=300000&do=0.timeout.a");
+    const focused = () => page.evaluate(() => document.activeElement?.textContent);
+    const enter = async (name: string): Promise<void> => {
+      await page.getByRole("button", { name, exact: true }).press("Enter");
+      await settled(page);
+    };
+    await enter("Cut power");
+    expect(await focused()).toBe("Cut power");
+    await page.getByRole("button", { name: "New cluster" }).focus();
+    for (const key of ["Tab", "Tab", "Tab", "ArrowDown"]) await page.keyboard.press(key);
+    expect(await focused()).toBe(await page.locator(".events li").nth(1).textContent());
+    for (const key of ["Tab", "Tab"]) await page.keyboard.press(key);
+    expect(await focused()).toBe("Run");
+    await enter("Start the guided tour");
+    expect(await focused()).toBe(SCENARIOS["first-election"].title);
+    await page.getByLabel("Timeline").press("End");
+    await settled(page);
+    expect(await page.locator(".guide-text strong").textContent()).toBe("Outcome");
+  });
+
+  test("with nine nodes, no label covers another node or label, and log cells show their contents, at any window size", async () => {
+    const actions = "0.timeout.a_200000.add.h_700000.add.i_1200000.slowDisk.e_1200000.slowDisk.f_1200000.write.a";
+    const page = await open(`#nodes=7&t=1500000&do=${actions}`);
+    for (const [width, height] of [
+      [390, 844],
+      [1024, 768],
+      [1366, 768],
+      [1440, 900],
+      [1920, 1080],
+    ] as const) {
+      await page.setViewportSize({ width, height });
+      await page.locator(".log-cell small", { hasText: "joint" }).first().waitFor();
+      const overlaps = await page.locator(".ring-node").evaluateAll((nodes) => {
+        const parts = nodes.flatMap((node) =>
+          [...node.querySelectorAll(".ring-label, .ring-disc")].map((part) => ({ node, box: part.getBoundingClientRect() })),
+        );
+        const cover = (a: DOMRect, b: DOMRect) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+        return parts.flatMap((one) =>
+          parts.filter(({ node, box }) => node !== one.node && cover(one.box, box)).map(() => one.node.textContent),
+        );
+      });
+      expect(overlaps, `at ${width} pixels`).toEqual([]);
+    }
   });
 
   test("a new link wins over a simultaneous update of the address bar", async () => {
@@ -190,7 +248,7 @@ describe.skipIf(chromiumMissing)("the playground", () => {
       .first()
       .press("Enter");
     expect(await accessibilityViolations(page)).toEqual([]);
-    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(width);
+    expect(await overflow(page)).toBe(0);
 
     const faults = "0.timeout.a_200000.snapshot.b_210000.crash.c_210000.slowDisk.d_210000.partition.e_220000.write.a";
     await page.goto(`${server.url}#t=245000&do=${faults}`);
