@@ -167,13 +167,13 @@ describe("limits count commands", () => {
 });
 
 describe("batches begin", () => {
-  const member = (entryFormat: number, allowed = 1) => ({ name: "b", code: { version: 1, allowed, entryFormat } });
+  const member = (entryFormat: number, version = 1) => ({ name: "b", code: { version, allowed: 1, entryFormat } });
 
   test.each([
     ["once every member supports them", { members: () => [member(3), member(3)] }, true],
     ["not with a member of the previous release", { members: () => [member(3), member(2)] }, false],
     ["not with a member that is down", { members: () => [member(3), { name: "c", code: null }] }, false],
-    ["not during a hold", { members: () => [member(3), member(3, 0)] }, false],
+    ["not during a hold", { members: () => [member(3), member(3, 2)] }, false],
     ["not before all hosts are upgraded", { members: () => [member(3)], mayUseBatches: (): boolean => false }, false],
     ["at once on upgraded hosts", { members: () => [{ name: "c", code: null }], mayUseBatches: (): boolean => true }, true],
   ])("%s", (_, context, hasSlots) => {
@@ -231,6 +231,22 @@ describe("on a node", () => {
     submit(sellIn(4));
     cluster.until("both have replies", () => replies.length === 2);
     expect(replies).toEqual(["opened", "result"]);
+  });
+
+  test("two sessions never share an ID, even if their requests may share an entry", () => {
+    const { cluster, leader } = started();
+    const indexes: unknown[] = [];
+    for (const _ of range(2))
+      submitSessionRequest(
+        cluster.node(leader).host,
+        encodeSessionRequest(OPEN),
+        { time: 1e12 },
+        (_error, at) => indexes.push(at?.index),
+        "",
+        false,
+      );
+    cluster.until("both have replies", () => indexes.length === 2);
+    expect(indexes).toEqual([4, 5]);
   });
 
   test("a follower's window is free once the shared entry is applied", () => {

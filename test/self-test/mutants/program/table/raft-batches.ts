@@ -222,7 +222,7 @@ export const BATCHES: readonly Mutant[] = [
       replace: 'inDoubt && error.reason === "keyReused" ? asUnknown(error)',
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/wire/fields.ts", "wire/golden", [
+  ...bugsIn("packages/raft/src/runtime/wire/fields.ts", "runtime/wire/golden", [
     {
       id: "BT32",
       title: "the length of a long list is cut to one byte",
