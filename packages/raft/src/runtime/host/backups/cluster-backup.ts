@@ -248,8 +248,12 @@ export class BackupRun {
         `it has no quorum without its replicas on ${absent}: start them. If they are permanently lost, take a backup with local (--local)`,
       );
     }
+    // This host writes every file, so the other voters take turns at the snapshots.
     const own = ownIdOf(this.#host.root);
-    return running.filter((host) => latest.voters.includes(host)).sort((a, b) => Number(b === own) - Number(a === own));
+    const voters = running.filter((host) => latest.voters.includes(host));
+    const others = voters.filter((host) => host !== own);
+    const first = latest.group % Math.max(1, others.length);
+    return [...others.slice(first), ...others.slice(0, first), ...voters.filter((host) => host === own)];
   }
 
   #membersAmong(replicas: Replicas): readonly string[] | null {
