@@ -19,7 +19,8 @@ const GAPS_MS = [0, 0.3, 1, 5, 30, 90, 99, 101, 105, 150, 400, 1500];
 interface Link {
   sentAt: number;
   roundAt: number;
-  /** When the follower should have stored the last entries. */
+  /** The last entry that was sent, and when the follower acknowledged it, which is infinity until then. */
+  lastIndex: number;
   storedAt: number;
   isQuiescent: boolean;
 }
@@ -35,7 +36,6 @@ export class HealthyHosts {
   #isChecking = false;
   #pending = 0;
   #roundTripMs = 0;
-  #syncMs = 0;
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
@@ -45,7 +45,10 @@ export class HealthyHosts {
       seed,
       options: { idleHeartbeatMs: IDLE_MS, leases: seed % 3 === 0, segmentBytes: 2 ** 20 },
       sent: (from, payload, to) => {
-        if (payload.ok && payload.kind === "message") this.#sent(`${from} to ${to} in group ${payload.group}`, payload.message);
+        if (!payload.ok || payload.kind !== "message") return;
+        const [{ group, message }, [sender]] = [payload, from.split(":")];
+        if (message.type !== "AppendEntriesResponse") this.#sent(`${sender} to ${to} in group ${group}`, message);
+        else if (message.success) this.#stored(`${to} to ${sender} in group ${group}`, message.matchIndex);
       },
       happened: (host, { name }, { type }) => {
         if (type === "electionTimeout" || type === "quorumLost") this.#violate(`${type} on ${host} in ${name}`);
@@ -61,10 +64,15 @@ export class HealthyHosts {
     if (this.#isChecking) this.#violation ??= `${what}, at ${this.#world.now} s`;
   }
 
+  #stored(key: string, matchIndex: number): void {
+    const link = this.#links.get(key);
+    if (link !== undefined && matchIndex >= link.lastIndex) link.storedAt = Math.min(link.storedAt, this.#world.now * 1000);
+  }
+
   #sent(key: string, message: Message): void {
     if (message.type !== "AppendEntries" && message.type !== "Heartbeat" && message.type !== "Quiesce") return;
     const now = this.#world.now * 1000;
-    const link = this.#links.get(key) ?? { sentAt: now, roundAt: now, storedAt: 0, isQuiescent: false };
+    const link = this.#links.get(key) ?? { sentAt: now, roundAt: now, lastIndex: 0, storedAt: 0, isQuiescent: false };
     this.#links.set(key, link);
     // A leader sends no heartbeat until the previous response has had time to arrive (src/core/replication/live-hosts.ts).
     const dueAt = Math.max(link.sentAt, Math.max(link.roundAt, link.storedAt) + this.#roundTripMs);
@@ -75,8 +83,10 @@ export class HealthyHosts {
       this.counters.quiesced += 1;
       if (now - link.roundAt > 1000) this.counters.quiescedWithoutRound += 1;
     }
-    // The entries may have to wait for a sync that is in progress.
-    if (message.type === "AppendEntries" && message.entries.length > 0) link.storedAt = now + 2 * this.#syncMs;
+    if (message.type === "AppendEntries" && message.entries.length > 0) {
+      link.lastIndex = message.prevLogIndex + message.entries.length;
+      link.storedAt = Number.POSITIVE_INFINITY;
+    }
     if (message.type === "Heartbeat") link.roundAt = now;
     link.sentAt = now;
     link.isQuiescent = message.type === "Quiesce";
@@ -92,7 +102,6 @@ export class HealthyHosts {
     if (latency > 0)
       world.network.setWeather({ ...FAIR_WEATHER, links: { bytesPerSecond: [1e8], latency, receiptMicros: 400_000 } });
     for (const { virtualDisk } of world.hosts) virtualDisk.faults.extraSyncMicros = this.#pick([0, 0, 0, 20_000, 250_000]);
-    this.#syncMs = Math.max(...world.hosts.map(({ virtualDisk }) => virtualDisk.faults.extraSyncMicros)) / 1000;
     this.#isChecking = true;
     for (let count = 0; count < patterns && this.#violation === null; count += 1) {
       this.#pattern();
