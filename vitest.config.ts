@@ -42,7 +42,7 @@ const ISOLATED = [
 const ALL = ["{test,examples,bench}/**/*.test.ts", "packages/*/test/**/*.test.ts"];
 
 /**
- * A file's name determines when it runs: `x.test.ts` by default, `x.slow.test.ts` with TESTS=slow, and both with TESTS=all.
+ * A file's name determines when it runs: `x.test.ts` by default or with TESTS=quick, `x.slow.test.ts` with TESTS=slow, and both with TESTS=all.
  * `x.suite.test.ts` runs only through its suite, which provides the programs or the isolation that it needs. A file that is named
  * on the command line always runs.
  */
@@ -58,7 +58,7 @@ for (const word of process.argv)
 
 // Tests connect only to their own servers, so they need no extra CAs, which Node.js would parse in every child process.
 delete process.env["NODE_EXTRA_CA_CERTS"];
-// The tests start thousands of processes. Since Node.js 22.1, this saves each of them from compiling the same modules again.
+// The tests start thousands of processes. This saves each of them from compiling the same modules again.
 process.env["NODE_COMPILE_CACHE"] ??= resolve(import.meta.dirname, "node_modules/.cache/compiled");
 
 const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...excludedNames().map((name) => `**/${name}.test.ts`)];

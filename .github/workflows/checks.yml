@@ -18,7 +18,7 @@ jobs:
         # Together, these run every step in test/tools/ci/levels.mjs, which a test checks.
         include:
           - { name: Lint and docs, steps: --only lint --only generate --only site }
-          - { name: Quick tests, steps: --only '20.19 npm test' }
+          - { name: Quick tests, steps: --only TESTS=quick }
           - { name: Slow tests 1, steps: --only TESTS=slow, shard: 1/4 }
           - { name: Slow tests 2, steps: --only TESTS=slow, shard: 2/4 }
           - { name: Slow tests 3, steps: --only TESTS=slow, shard: 3/4 }
@@ -31,7 +31,7 @@ jobs:
     timeout-minutes: 30
     # .ci/run installs Debian packages as root, and the partition tests create network namespaces.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v5

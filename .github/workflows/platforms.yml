@@ -26,7 +26,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version-file: .nvmrc
       # continue-on-error covers the timeout of a step, but not that of the job.
       - run: npm ci
         timeout-minutes: 10

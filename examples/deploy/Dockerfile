@@ -1,6 +1,6 @@
 # The packages are not on npm yet. Pack them into this folder first, from the root of a clone:
 #   npm ci && npm run pack -- examples/deploy
-FROM node:24-slim
+FROM node:26-slim
 WORKDIR /app
 COPY *.tgz ./
 RUN npm install --no-audit --no-fund ./*.tgz

@@ -1,4 +1,4 @@
-/** A state machine that keeps its counts in SQLite. It needs node:sqlite, which comes with Node.js 22.13 or newer. */
+/** A state machine that keeps its counts in SQLite. */
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 import type { CommittedEntry, DurableStorage, StateMachine } from "@quorate/raft";
 

@@ -1,5 +1,5 @@
 /**
- * Counts items in SQLite (sqlite-machine.ts), replicated across three processes. It needs Node.js 22.13 or newer.
+ * Counts items in SQLite (sqlite-machine.ts), replicated across three processes.
  *
  *   node tally.js a          run a, b and c in three terminals
  *

@@ -1,13 +1,10 @@
 /** Runs the on-disk example with real processes and files, and kills a process with SIGKILL while it is writing. */
 import { randomUUID } from "node:crypto";
-import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { openRaftNode, restoreDirectory } from "@quorate/raft";
 import { type Child, freePorts, Processes, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-
-const hasSqlite = isBuiltin("node:sqlite");
 
 const TALLY = fileURLToPath(new URL("../dist/on-disk/tally.js", import.meta.url));
 
@@ -43,41 +40,38 @@ async function count(member: Child, name: string): Promise<number> {
   return found;
 }
 
-test.skipIf(!hasSqlite)(
-  "a member that is repeatedly killed while writing neither loses, duplicates nor reapplies a command",
-  async () => {
-    const data = processes.folder();
-    const [port] = await freePorts(1);
-    const env = { DATA: data, PORT: String(port), MEMBERS: "a" };
-    let total = 0;
-    for (const answered of [40, 75, 3, 61, 120]) {
-      const member = await open(processes.node("a", TALLY, ["a"], env));
-      const before = await count(member, "tea");
-      // Commands that were in flight when the process was killed may have been counted.
-      expect(before).toBeGreaterThanOrEqual(total);
-      expect(before).toBeLessThanOrEqual(total + 10);
-      const stats = /^applied (\d+) commands since the start, up to index (\d+), log from \d+$/.exec(await ask(member, "stats"));
-      expect(Number(stats?.[1])).toBeLessThanOrEqual(10);
-      for (let sent = 0; sent < answered + 10; sent += 1) member.send("tea 1");
-      for (let heard = 1; heard <= answered; heard += 1)
-        expect(await member.waitForLine(isAnswer, "an answer")).toBe(`tea is ${before + heard}`);
-      if (answered > 100) {
-        member.send("stats");
-        const line = await member.waitForLine((each) => each.startsWith("applied"), "how long the log is");
-        expect(Number(/log from (\d+)$/.exec(line)?.[1])).toBeGreaterThan(1);
-      }
-      member.kill("SIGKILL");
-      await member.ended;
-      total = before + answered;
-    }
+test("a member that is repeatedly killed while writing neither loses, duplicates nor reapplies a command", async () => {
+  const data = processes.folder();
+  const [port] = await freePorts(1);
+  const env = { DATA: data, PORT: String(port), MEMBERS: "a" };
+  let total = 0;
+  for (const answered of [40, 75, 3, 61, 120]) {
     const member = await open(processes.node("a", TALLY, ["a"], env));
-    const last = await count(member, "tea");
-    expect(last).toBeGreaterThanOrEqual(total);
-    expect(last).toBeLessThanOrEqual(total + 10);
-  },
-);
+    const before = await count(member, "tea");
+    // Commands that were in flight when the process was killed may have been counted.
+    expect(before).toBeGreaterThanOrEqual(total);
+    expect(before).toBeLessThanOrEqual(total + 10);
+    const stats = /^applied (\d+) commands since the start, up to index (\d+), log from \d+$/.exec(await ask(member, "stats"));
+    expect(Number(stats?.[1])).toBeLessThanOrEqual(10);
+    for (let sent = 0; sent < answered + 10; sent += 1) member.send("tea 1");
+    for (let heard = 1; heard <= answered; heard += 1)
+      expect(await member.waitForLine(isAnswer, "an answer")).toBe(`tea is ${before + heard}`);
+    if (answered > 100) {
+      member.send("stats");
+      const line = await member.waitForLine((each) => each.startsWith("applied"), "how long the log is");
+      expect(Number(/log from (\d+)$/.exec(line)?.[1])).toBeGreaterThan(1);
+    }
+    member.kill("SIGKILL");
+    await member.ended;
+    total = before + answered;
+  }
+  const member = await open(processes.node("a", TALLY, ["a"], env));
+  const last = await count(member, "tea");
+  expect(last).toBeGreaterThanOrEqual(total);
+  expect(last).toBeLessThanOrEqual(total + 10);
+});
 
-test.skipIf(!hasSqlite)("a member that was down for long receives the others' state, and its backup outlives them", async () => {
+test("a member that was down for long receives the others' state, and its backup outlives them", async () => {
   const data = processes.folder();
   const [port] = await freePorts(3);
   const start = async (name: string): Promise<Child> => processes.node(name, TALLY, [name], { DATA: data, PORT: String(port) });
@@ -106,7 +100,7 @@ test.skipIf(!hasSqlite)("a member that was down for long receives the others' st
   expect(await node.read((tally) => [tally.count("tea"), tally.count("coffee")])).toEqual([76, 75]);
 });
 
-test.skipIf(!hasSqlite)("a snapshot omits later commands, and replaces another state only with its last chunk", async () => {
+test("a snapshot omits later commands, and replaces another state only with its last chunk", async () => {
   const { Tally } = await import("../on-disk/sqlite-machine.js");
   const [source, target] = [new Tally(join(processes.folder(), "db")), new Tally(join(processes.folder(), "db"))];
   const commands = (...lines: string[]) => lines.map((line) => ({ index: 1, term: 1, data: Buffer.from(line) }));
@@ -127,7 +121,7 @@ test.skipIf(!hasSqlite)("a snapshot omits later commands, and replaces another s
   for (const { durable } of [source, target]) durable.close();
 });
 
-test.skipIf(!hasSqlite)("a transaction waits for the lock of another connection", async () => {
+test("a transaction waits for the lock of another connection", async () => {
   const { Tally } = await import("../on-disk/sqlite-machine.js");
   const path = join(processes.folder(), "db");
   const tally = new Tally(path);
@@ -141,7 +135,7 @@ test.skipIf(!hasSqlite)("a transaction waits for the lock of another connection"
   tally.durable.close();
 });
 
-test.skipIf(!hasSqlite)("whether a name is valid does not depend on the version of Unicode", async () => {
+test("whether a name is valid does not depend on the version of Unicode", async () => {
   const { Tally } = await import("../on-disk/sqlite-machine.js");
   const tally = new Tally(join(processes.folder(), "db"));
   // An old letter, one from Unicode 16, and an unassigned code point.

@@ -82,7 +82,7 @@ describe("packages", () => {
 
   it.each(["raft", "quorate"])("%s exports only files that exist, and lists the source first", (name) => {
     const { exports = {}, engines, sideEffects } = manifest(`packages/${name}/package.json`);
-    expect(engines).toEqual({ node: ">=20.19" });
+    expect(engines).toEqual({ node: ">=26" });
     expect(sideEffects).toEqual([...(name === "quorate" ? ["**/*-worker.js"] : []), "**/dispose-symbols.js"]);
     for (const [subpath, target] of Object.entries(exports)) {
       if (typeof target === "string") continue;

@@ -45,7 +45,7 @@ export function buildGoProgram(wanted) {
   const folder = mkdtempSync(join(tmpdir(), `quorate-${name}-`));
   try {
     const requirements = [`${module} v${version}`, ...others].map((line) => `require ${line}\n`).join("");
-    writeFileSync(join(folder, "go.mod"), `module build\n\ngo 1.24\n\n${requirements}`);
+    writeFileSync(join(folder, "go.mod"), `module build\n\ngo 1.27\n\n${requirements}`);
     if ("source" in wanted) copyFileSync(wanted.source, join(folder, "main.go"));
     const built = join(folder, name);
     const { status, stderr } = spawnSync("go", ["build", "-mod=mod", "-o", built, "source" in wanted ? "." : wanted.package], {

@@ -48,7 +48,7 @@ process.on("message", (order: Order) => {
     .catch((error: unknown): Answer => ({ type: "failed", message: error instanceof Error ? error.message : String(error) }))
     .then((answer) => {
       process.send?.(answer);
-      if (order.type === "close") process.disconnect();
+      if (order.type === "close") process.disconnect?.();
     });
 });
 

@@ -34,7 +34,7 @@ async function obey(order: Order): Promise<void> {
     answer({ type: "report", role, applied, checksum });
   } else {
     await member.node.close();
-    process.disconnect();
+    process.disconnect?.();
   }
 }
 

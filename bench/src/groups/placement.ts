@@ -29,7 +29,7 @@ const sum = (values: readonly number[]): number => values.reduce((total, value) 
 
 /** Waits until the leaders have stopped moving. */
 export async function calm(members: Members): Promise<void> {
-  for (let [before, after] = ["", "unknown"]; before !== after; ) {
+  for (let [before, after] = ["", "unknown"]; before !== after;) {
     await pause(CALM_MS);
     [before, after] = [after, (await sharesOf(members)).map(({ leaders }) => leaders).join()];
   }

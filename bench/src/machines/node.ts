@@ -55,7 +55,7 @@ async function backUp(accounts: number): Promise<void> {
   await client.transfer("account-0", "account-1", 1);
   let isOver = false;
   const transfers = transfer(client, accounts, 1, () => isOver);
-  for await (const chunk of node.backup()) void chunk;
+  for await (const _ of node.backup());
   isOver = true;
   await transfers;
 }

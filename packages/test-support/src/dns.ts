@@ -41,7 +41,7 @@ export async function startDnsServer({ udpLimits, tcp = "serves" }: DnsServerOpt
   });
   const server = createServer((connection) => {
     connection.on("error", () => undefined);
-    connection.once("data", (query) => {
+    connection.once("data", (query: Buffer) => {
       const response = respond(query.subarray(2), records);
       if (tcp === "serves") connection.end(Buffer.concat([words(response.length), response]));
       else if (tcp === "closes") connection.destroy();

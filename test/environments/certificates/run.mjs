@@ -31,7 +31,7 @@ const NOT_FOUND = "HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n";
 const LOOPBACK = "127.0.0.1";
 
 const { values } = parseArgs({ options: { only: { type: "string" } } });
-const runtimes = chosen("--only", values.only ?? "node20,node22,node24,node26,bun,deno", Object.keys(RUNTIMES));
+const runtimes = chosen("--only", values.only, Object.keys(RUNTIMES));
 if (process.platform !== "linux" || process.arch !== "x64") {
   console.log("skipped: this suite installs programs for Linux on x64");
   process.exit(0);
@@ -117,7 +117,7 @@ async function checkCertificate(runtime, judge, each, maxVersion) {
     maxVersion,
     ciphers: "DEFAULT@SECLEVEL=0",
   };
-  const reason = (runtime.startsWith("node") ? undefined : each.reason) ?? REFUSAL;
+  const reason = (runtime === "node" ? undefined : each.reason) ?? REFUSAL;
   const admitted = each.refusedOn?.includes(runtime) === true ? [] : each.admitted;
   for (const role of ROLES) {
     const call = callerOf(judge, options);

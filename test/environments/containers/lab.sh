@@ -33,7 +33,7 @@ prepare() {
     mv "$cache/partial" "$cache/base"
   fi
   [ -d "$cache/coredns" ] || quietly micromamba create -y -p "$cache/coredns" -c conda-forge coredns
-  [ -e "$cache/node" ] || quietly micromamba create -y -p "$cache/node" -c conda-forge nodejs=24
+  [ -e "$cache/node" ] || quietly micromamba create -y -p "$cache/node" -c conda-forge nodejs=26
   [ -e "$cache/kube" ] || quietly micromamba create -y -p "$cache/kube" -c conda-forge kubernetes-{server,node,client}=1.34
   if [ "$(stat -c %u "$cache/tools")" = 0 ]; then
     mkdir -p "$cache"/tools/{lab,opt/{node,kube,coredns,base,suite,deploy,installed,npm-cache}}

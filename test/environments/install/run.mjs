@@ -41,10 +41,7 @@ try {
 /** @param {string} version */
 function useNpm(version) {
   if (!/^\d+(\.\d+){0,2}$/.test(version)) throw new Error(`--npm is "${version}": give a version, like 10`);
-  const npm = tool("npm", version, "../.bin/npm");
-  // npm 12 does not support Node.js 20.
-  if (Number.parseInt(version, 10) >= 12) useProgram(tool(`node-${process.platform}-${process.arch}`, "24", "bin/node"));
-  useProgram(npm);
+  useProgram(tool("npm", version, "../.bin/npm"));
 }
 
 /** The compiler of this checkout on a program of the folder, as the two kinds of projects have it. @param {string} folder */

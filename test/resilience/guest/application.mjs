@@ -78,7 +78,7 @@ await report({ port: /** @type {import("node:net").AddressInfo} */ (server.addre
 await sleep(WARM_UP * seconds * 1000);
 const early = await retained();
 const samples = [{ ...sample(), requests }];
-for (const end = performance.now() + (1 - WARM_UP) * seconds * 1000; performance.now() < end; ) {
+for (const end = performance.now() + (1 - WARM_UP) * seconds * 1000; performance.now() < end;) {
   await sleep(500);
   samples.push({ ...sample(), requests });
 }
@@ -95,4 +95,4 @@ server.close();
 const measurements = { before, early, samples, late, closed, health, problems };
 /** @typedef {typeof measurements} Measurements */
 // The process must now exit by itself.
-process.send?.(measurements, () => process.disconnect());
+process.send?.(measurements, () => process.disconnect?.());

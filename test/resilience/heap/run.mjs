@@ -1,4 +1,4 @@
-// Installs snapshots, migrates and grows a state in a process with a small heap: `npm run suite -- heap [--only node24,bun]`.
+// Installs snapshots, migrates and grows a state in a process with a small heap: `npm run suite -- heap [--only node,bun]`.
 // docs/guides/memory.md states what it checks.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -51,7 +51,7 @@ const SCENARIOS = {
 };
 
 const { values } = parseArgs({ options: { only: { type: "string" }, scenarios: { type: "string" } } });
-const runtimes = chosen("--only", values.only ?? "node20,node24,node26,bun,deno", Object.keys(RUNTIMES));
+const runtimes = chosen("--only", values.only, Object.keys(RUNTIMES));
 const scenarios = chosen("--scenarios", values.scenarios, Object.keys(SCENARIOS));
 if (values.only !== "node" && (process.platform !== "linux" || process.arch !== "x64")) {
   console.log("skipped: this suite installs programs for Linux on x64, unless you pass --only node");
@@ -105,7 +105,7 @@ async function check(runtime, scenario, stored) {
   cpSync(stored.folder, folder, { recursive: true });
   const { work, kind, must, never = [], inWorker } = scenario;
   const [program = "", ...args] = RUNTIMES[runtime]?.() ?? [];
-  if (runtime.startsWith("node") && !inWorker) args.push(`--max-old-space-size=${HEAP_MIB}`);
+  if (runtime === "node" && !inWorker) args.push(`--max-old-space-size=${HEAP_MIB}`);
   const { stateMachine, command } = machineOf(kind);
   const leader = work === "install" ? await openRaftNode({ ...optionsOf(folder, "leader"), stateMachine }) : null;
   try {
@@ -147,7 +147,7 @@ const counts = { passed: 0, failed: 0 };
 const prepared = new Map();
 for (const [name, scenario] of Object.entries(SCENARIOS).filter(([each]) => scenarios.includes(each))) {
   const key = [scenario.work === "install", scenario.kind, scenario.stateMib].join();
-  for (const runtime of runtimes.filter((each) => each.startsWith("node") || scenario.never !== undefined)) {
+  for (const runtime of runtimes.filter((each) => each === "node" || scenario.never !== undefined)) {
     const stored = prepared.get(key) ?? (await prepare(scenario));
     prepared.set(key, stored);
     const failure = await check(runtime, scenario, stored).catch(String);

@@ -126,7 +126,7 @@ function killIfHung(folder) {
 /** Runs every test file to its end, however often a worker dies. @param {import("vitest/node").Vitest} vitest @param {string} folder */
 async function runPass(vitest, folder) {
   const inconclusive = () => [...new Journal(folder).verdicts.values()].filter((each) => each === "inconclusive").length;
-  for (let left = await vitest.globTestSpecifications(); left.length > 0; ) {
+  for (let left = await vitest.globTestSpecifications(); left.length > 0;) {
     const before = inconclusive();
     const { testModules, unhandledErrors } = await vitest.runTestSpecifications(left);
     for (const file of testModules) {

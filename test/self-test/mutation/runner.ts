@@ -4,7 +4,7 @@
  */
 import { setMaxListeners } from "node:events";
 import { configureGlobal } from "fast-check";
-import { inject, type RunnerTask, type RunnerTestCase, TestRunner } from "vitest";
+import { inject, type RunnerTask, TestRunner } from "vitest";
 import { Journal, readTrial, type Verdict, writeTrial } from "./journal.mjs";
 
 declare module "vitest" {
@@ -105,7 +105,9 @@ export default class MutationRunner extends TestRunner {
     await super.onBeforeRunTask(test);
   }
 
-  onAfterRetryTask({ result, meta }: RunnerTestCase): void {
+  override async onAfterRetryTask(...call: Parameters<TestRunner["onAfterRetryTask"]>): Promise<void> {
+    await super.onAfterRetryTask(...call);
+    const [{ result, meta }] = call;
     if (result === undefined || result.state === "skip") return;
     const next = this.#runs?.next(result.state === "pass");
     if (next?.value === false) Object.assign(meta, { failure: result.errors?.[0]?.message ?? "" });

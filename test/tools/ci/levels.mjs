@@ -2,9 +2,8 @@
 
 /** The releases from which a cluster upgrades without downtime, newest first. */
 const RELEASES = ["2fec43b9"];
-/** The supported versions of Node.js besides 24, on which .ci/run starts the steps. */
+/** The packages require Node.js 26, but a clone still starts and passes its quick tests on the oldest version that 0.13.0 supports. */
 const OLDEST_NODE = "20.19";
-const OTHER_NODES = [OLDEST_NODE, "22", "26"];
 /** The seeded bugs take hours, so they run in parts, and an interrupted check repeats only one. */
 const MUTANT_PARTS = 12;
 /** The seeded bugs that the simulation of hosts must catch by itself, besides QU19, which has no other test. */
@@ -17,9 +16,6 @@ const CAUGHT_ON_HOSTS = [
 
 /** @param {string} words the name and the options of one of the suites that `npm run suite` lists */
 const suite = (words) => `npm run suite --silent -- ${words}`;
-
-/** @param {string} version of Node.js @param {string} command */
-const onNode = (version, command) => `bash test/tools/with-node.sh ${version} ${command}`;
 
 /** These steps mostly use one core, and do not depend on timing. */
 const STATIC_CHECKS = [
@@ -41,7 +37,7 @@ const SHARD = '--shard "$TEST_SHARD"';
 const PURE_TESTS = `TESTS=slow npm test --silent -- --project pure --maxWorkers 100% ${SHARD}`;
 
 const TESTS = [
-  onNode(OLDEST_NODE, "npm test --silent"),
+  "TESTS=quick npm test --silent",
   // Some of these tests are skipped without etcd 3.7.
   `node test/tools/build-etcd.mjs 3.7.5; TESTS=slow WITHOUT_CONTRACT=1 npm test --silent -- --project '!pure' ${SHARD}`,
 ];
@@ -60,7 +56,7 @@ export const CI_STAGES = [
       ...STATIC_CHECKS,
       "npm run simulate --silent -- --first-seed 1 --seeds 3 --jobs 1",
       suite("portability --only esm,windows --scenarios embedded"),
-      suite("portability --only node20,node24,bun,deno --scenarios contexts,paused"),
+      suite("portability --only pnpm,bun,deno --scenarios contexts,paused"),
       suite("certificates --only node,bun,deno"),
       suite("heap --only node --scenarios install,migrate,grow"),
       PURE_TESTS,
@@ -81,11 +77,10 @@ export const RELEASE = [
   ...TESTS,
   IN_FIREFOX,
   `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
-  // The count includes Node's own functions, so its limit holds for one version.
-  onNode(OLDEST_NODE, "npm run bench --silent -- calls"),
+  "npm run bench --silent -- calls",
 
   "npm run simulate --silent -- --first-seed 1 --seeds 1000 --coverage",
-  `bash test/environments/same-runs/run.sh ${OTHER_NODES.join(" ")}`,
+  `bash test/environments/same-runs/run.sh ${OLDEST_NODE}`,
   ...["power", "crash", "recovery", "reference", "groups", "slow", "store", "client-simulation --seeds 500"].map(suite),
   ...["versioned --seeds 200", "drafts", "deployment --seeds 200"].map(suite),
 
@@ -95,12 +90,9 @@ export const RELEASE = [
   ...["differential --requests 200000", "etcdctl", "etcd-common", "robustness", "h2spec", "grpc", "clients"].map(suite),
   ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
 
-  onNode(OLDEST_NODE, suite("install --from git --npm 10")),
-  ...["install --from git --npm 12.2.3", "frameworks", "loaders", "portability", "certificates", "heap", "guest"].map(suite),
-  ...[OLDEST_NODE, "26"].map((version) => onNode(version, suite("guest --sample"))),
-  "npm test --silent",
-  ...OTHER_NODES.slice(1).map((version) => onNode(version, "npm test --silent")),
-  ...OTHER_NODES.flatMap((version) => ["platform", "etcdctl"].map((name) => onNode(version, suite(name)))),
+  ...["install --from git", "install --from git --npm 12.2.3"].map(suite),
+  ...["frameworks", "loaders", "portability", "certificates", "heap", "guest"].map(suite),
+  `bash test/tools/with-node.sh ${OLDEST_NODE} npm test --silent`,
 
   ...Array.from({ length: MUTANT_PARTS }, (_, index) => suite(`mutants --part ${index + 1}/${MUTANT_PARTS}`)),
   suite(`mutants --test sim/groups/random-hosts --only ${CAUGHT_ON_HOSTS}`),

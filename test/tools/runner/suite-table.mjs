@@ -315,7 +315,7 @@ export const SUITES = {
     about: "snapshot installs, migrations and a growing state in a small heap, on several runtimes",
     notes: "The heap has 96 MiB. Healthy programs must not trigger the heap checks.",
     program: "test/resilience/heap/run.mjs",
-    synopsis: "[--only node,node20,node22,node24,node26,bun,deno] [--scenarios install,migrate,grow,…]",
+    synopsis: "[--only node,bun,deno] [--scenarios install,migrate,grow,…]",
   },
   guest: {
     about: "an application's memory, descriptors, timers, CPU time and event loop stay flat beside a member, for ten minutes",
@@ -334,15 +334,7 @@ export const SUITES = {
   certificates: {
     about: "certificates get the same verdicts, and TLS failures the same explanations, on Node.js, Bun and Deno",
     program: "test/environments/certificates/run.mjs",
-    synopsis: "[--only node,node20,node22,node24,node26,bun,deno]",
-  },
-  platform: {
-    about: "the tests that depend most on Node.js, for use with test/tools/with-node.sh",
-    files: [
-      ...["platform", "machine", "e2e/user-code"].map((folder) => `${RAFT}/${folder}`),
-      ...["transport", "server", "cli", "client", "embedded"].map((folder) => `${QUORATE}/${folder}`),
-      "examples",
-    ],
+    synopsis: "[--only node,bun,deno]",
   },
   mutants: { about: "seeded bugs, each of which a test must catch", program: "test/self-test/mutants/program/dist/main.js" },
   mutation: {

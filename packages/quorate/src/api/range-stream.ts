@@ -82,7 +82,7 @@ export class RangeStream implements StreamListener {
       rangeEnd: request.rangeEnd.length > 0 ? request.rangeEnd : Buffer.concat([request.key, Buffer.of(0)]),
     };
     let { key } = request;
-    for (let limit = wanted; limit > 0 && !this.#isOver; ) {
+    for (let limit = wanted; limit > 0 && !this.#isOver;) {
       const { kvs, next } = await this.#chunk({ ...pinned, key, limit });
       limit -= kvs.length;
       if (limit === 0) return this.#finish({ kvs, ...summary }, header);

@@ -164,7 +164,8 @@ const actions: Actions = {
   },
   locks: async (settings) => {
     const { locks } = await import("./locks/run.js");
-    await Promise.race([output.write(await locks(settings)), readerGone]);
+    const text = await locks(settings);
+    await Promise.race([output.write(text), readerGone]);
     return 0;
   },
   console: async (settings) => {

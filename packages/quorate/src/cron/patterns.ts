@@ -58,7 +58,7 @@ function withSkippedTimes(zoned: After, local: After, offsetAt: (time: number) =
       const later = offsetAt(match + DAY_MS);
       if (later <= before) continue;
       let change = match - before;
-      for (let early = match - later; change - early > 1; ) {
+      for (let early = match - later; change - early > 1;) {
         const middle = Math.floor((early + change) / 2);
         if (offsetAt(middle) === before) early = middle;
         else change = middle;

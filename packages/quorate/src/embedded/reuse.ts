@@ -35,7 +35,9 @@ export async function reuseStore<Result>(
   const digests = digestsOf(compared);
   let entry = entries.get(path);
   if (entry === undefined) {
-    const forget = (): void => void (entries.get(path) === entry && entries.delete(path));
+    const forget = (): void => {
+      if (entries.get(path) === entry) entries.delete(path);
+    };
     entry = { digests, opened: open(rest, forget) };
     entries.set(path, entry);
     entry.opened.catch(forget);

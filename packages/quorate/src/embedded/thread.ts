@@ -71,7 +71,7 @@ function spawnThread(options: MemberOptions, log: Log): Thread {
     post({ type: "close", isHandover });
     return exited;
   };
-  worker.on("error", (error) => {
+  worker.on("error", (error: Error) => {
     failure ??= new StoreError("failed", `the member's thread crashed: ${error.message}`, { cause: error });
   });
 
@@ -107,7 +107,9 @@ function spawnThread(options: MemberOptions, log: Log): Thread {
       post({ type: "open" });
       return opened;
     },
-    discard: async () => void (await worker.terminate()),
+    discard: async () => {
+      await worker.terminate();
+    },
   };
 }
 

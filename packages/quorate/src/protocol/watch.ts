@@ -111,7 +111,7 @@ function decodeCreate(bytes: Uint8Array): WatchCreateRequest {
     else if (tag === 0x28) filters.push(reader.int32());
     // A repeated numeric field may be packed or unpacked.
     else if (tag === 0x2a)
-      for (const packed = new WireReader(reader.view()); packed.at < packed.end; ) filters.push(packed.int32());
+      for (const packed = new WireReader(reader.view()); packed.at < packed.end;) filters.push(packed.int32());
     else if (tag === 0x30) prevKv = reader.bool();
     else if (tag === 0x38) watchId = reader.int64Exact();
     else if (tag === 0x40) fragment = reader.bool();

@@ -334,7 +334,11 @@ async function openMember(setup: Setup, { services, leaders, metrics, consoles, 
   const { onHazard = warn, clusterId } = extras;
   const clientCaFile = extras.allowsSharedCa === true ? undefined : options.clientTls?.trustedCaFile;
   const hooks = { wrapPorts, keepsNoBuffers: extras.wrapPorts === undefined, clientCaFile };
-  const log = extras.discoveryLog ?? ((level, message) => void (level !== "info" && warn(message)));
+  const log =
+    extras.discoveryLog ??
+    ((level, message) => {
+      if (level !== "info") warn(message);
+    });
   try {
     return await (discover === undefined
       ? openStaticMember({ ...common, ...extras.limits }, { ...hooks, onHazard, ...(clusterId !== undefined && { clusterId }) })

@@ -14,7 +14,9 @@ afterAll(() => processes.endAll());
 function serve(directory: string, actions: boolean): Promise<string> {
   const stop = new AbortController();
   return new Promise((resolve, reject) => {
-    const print = (line: string): void => void (line.startsWith("http") && resolve(line));
+    const print = (line: string): void => {
+      if (line.startsWith("http")) resolve(line);
+    };
     const served = serveConsole({ directory, port: 0, actions }, { print, stopRequested: once(stop.signal, "abort") });
     served.catch(reject);
     onTestFinished(async () => {

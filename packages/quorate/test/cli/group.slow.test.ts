@@ -46,7 +46,9 @@ test("groups are listed and shown through any host, within a limit, and as harml
   const { run, json, optionsOf } = await setUp("a", "b");
   const options = { objects: { org }, stateMachine: bytes, placement: { replicas: 1 } };
   const hosts = await Promise.all(["a", "b"].map((id) => openRaftHost({ ...optionsOf(id), ...options })));
-  onTestFinished(async () => void (await Promise.all(hosts.map((host) => host.close()))));
+  onTestFinished(async () => {
+    await Promise.all(hosts.map((host) => host.close()));
+  });
   const a = present(hosts[0], "the first host");
   const open = (name: string, title: string) => a.objects.org(name, { timeoutMs: GENEROUS_MS }).open(title);
   expect(await run(`group list --data a ${PATIENT}`)).toMatch(/^0 the cluster has no groups/);

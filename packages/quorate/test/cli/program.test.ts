@@ -418,7 +418,7 @@ describe("invalid input gives a one-line error and exit code 2, and runs nothing
     [["nonsense"], "unknown command 'nonsense'; see quorate --help"],
     [["dev", "--node", "3"], "unknown option '--node' (did you mean --nodes?); see quorate dev --help"],
     [["--nonsense"], "unknown option '--nonsense'; see quorate --help"],
-    [["dev", "here"], "too many arguments for 'dev', expected 0 arguments but got 1; see quorate dev --help"],
+    [["dev", "here"], "too many arguments for 'dev', expected 0 arguments but got 1: here; see quorate dev --help"],
     [without("--name"), "required option '--name <name>' not specified, unless you pass --discover; see quorate serve --help"],
     [without("--data"), "required option '--data <directory>' not specified; see quorate serve --help"],
     [[...SERVE, "--cluster"], "option '--cluster <members>' argument missing; see quorate serve --help"],

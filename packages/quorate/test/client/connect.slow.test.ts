@@ -1,5 +1,5 @@
 /** `connect`: rejected endpoints and options, and the errors when no server responds. */
-import { createServer as createHttp2Server } from "node:http2";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { createServer } from "node:net";
 import { freePorts } from "@quorate/test-support";
 import { connect } from "quorate";
@@ -77,7 +77,7 @@ test.each([
 ])("a write that gets HTTP status %d from a proxy is sent once, and the error has the correct outcome", async (status, error) => {
   let requests = 0;
   const proxy = createHttp2Server();
-  proxy.on("stream", (stream, headers) => {
+  proxy.on("stream", (stream: ServerHttp2Stream, headers) => {
     if (headers[":path"] === "/etcdserverpb.KV/Put") requests += 1;
     stream.respond({ ":status": status }, { endStream: true });
   });

@@ -243,9 +243,13 @@ describe("a function that returns during the drain", () => {
   });
 
   test.each(CASES)("and %s resolves lock: %s", async (_, isComplete, work) => {
-    expect(await closeDuring(store.lock("x", async (held) => void (await work(held))))).toMatchObject(
-      isComplete ? { value: undefined } : INTERRUPTED,
-    );
+    expect(
+      await closeDuring(
+        store.lock("x", async (held) => {
+          await work(held);
+        }),
+      ),
+    ).toMatchObject(isComplete ? { value: undefined } : INTERRUPTED);
   });
 
   test.each(CASES)("and %s is a successful run: %s", async (_, isComplete, work) => {

@@ -63,7 +63,7 @@ export async function mockServer(handle: Handler, host = "127.0.0.1", wantedPort
     status: refuse(12, "unknown method"),
   };
   server.on("session", (session) => mock.sessions.push(session.on("error", () => undefined)));
-  server.on("stream", (stream, headers) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers) => {
     stream.on("error", () => undefined).resume();
     // Like etcd, the server has no sessions.
     if (headers[":path"]?.startsWith("/quoratepb.") === true) return refuse(12, "unknown service")(stream, headers);

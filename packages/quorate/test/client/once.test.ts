@@ -284,6 +284,7 @@ describe("the loss of nested work", () => {
   test("of a lease affects results until that lease is released", async () => {
     const lead = async (): Promise<unknown[]> => {
       const lease = await store.lease();
+      // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect
       void lease.signal;
       lease.lose("lost", "the lease has expired");
       const before = await bill("ann");

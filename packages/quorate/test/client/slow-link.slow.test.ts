@@ -26,7 +26,7 @@ async function setUp({ onTestFinished }: TestContext, kind: "tcp" | "unix" = "tc
   const link = { bytesPerStep: Number.POSITIVE_INFINITY, bytes: 0 };
   const carry = async function* (source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     for await (const chunk of source)
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const part = chunk.subarray(at, at + link.bytesPerStep);
         await sleep((STEP_MS * part.length) / link.bytesPerStep);
         at += part.length;

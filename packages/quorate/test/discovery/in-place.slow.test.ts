@@ -19,7 +19,9 @@ async function withoutQuorum({ onTestFinished }: TestContext) {
   const directories = addresses.map(() => processes.folder());
   const warnings: string[] = [];
   const stores: EmbeddedStore[] = [];
-  onTestFinished(async () => void (await Promise.all(stores.map((store) => store.close()))));
+  onTestFinished(async () => {
+    await Promise.all(stores.map((store) => store.close()));
+  });
   const open = async (index: number, directory = present(directories[index], "directory")): Promise<EmbeddedStore> => {
     const store = await openStore({
       directory,

@@ -16,7 +16,9 @@ async function threeHosts({ onTestFinished }: TestContext) {
   const directories = addresses.map(() => processes.folder());
   const errors: string[] = [];
   const stores: EmbeddedStore[] = [];
-  onTestFinished(async () => void (await Promise.all(stores.map((store) => store.close()))));
+  onTestFinished(async () => {
+    await Promise.all(stores.map((store) => store.close()));
+  });
   const open = async (index: number, options: object): Promise<EmbeddedStore> => {
     const store = await openStore({
       directory: directories[index] ?? "",

@@ -29,8 +29,7 @@ export class Holders {
       try {
         await using lock = await store.lock(name, { ttlMs: 3000, signal });
         this.#taken(lock);
-        for (const until = performance.now() + random() * 200; performance.now() < until && !lock.signal.aborted; )
-          await pause(5);
+        for (const until = performance.now() + random() * 200; performance.now() < until && !lock.signal.aborted;) await pause(5);
         if (this.#holding.get(name) === lock) this.#holding.delete(name);
       } catch (error) {
         if (!(error instanceof StoreError)) throw error;

@@ -127,7 +127,7 @@ test("calls are published on diagnostics_channel", async () => {
     void seen.push([phase, trace.service, trace.method, (trace.error as { code: string } | undefined)?.code]);
   const ignore = (): void => undefined;
   const subscribers = { start: note("start"), end: ignore, asyncStart: ignore, asyncEnd: note("asyncEnd"), error: ignore };
-  const channel = tracingChannel<unknown, CallTrace>("quorate:call");
+  const channel = tracingChannel<CallTrace>("quorate:call");
   channel.subscribe(subscribers);
   await store.get("a");
   await store.put("a", "x".repeat(2_000_000)).catch(ignore);

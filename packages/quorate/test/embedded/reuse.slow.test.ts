@@ -14,7 +14,9 @@ let warnings: string[] = [];
 const opened = new Set<EmbeddedStore>();
 
 async function open(options: Partial<StoreOptions> = {}): Promise<EmbeddedStore> {
-  const logger = createLogger((level, _fields, message) => void (level === "warn" && warnings.push(message)));
+  const logger = createLogger((level, _fields, message) => {
+    if (level === "warn") warnings.push(message);
+  });
   const store = await openStore({ directory, reuse: true, logger, ...options });
   opened.add(store);
   return store;

@@ -105,7 +105,9 @@ test.concurrent.for<[string, (options: Partial<StoreOptions>) => Promise<Embedde
 ])("%s: holders lose their locks as soon as the directory is deleted", async ([, openAll], { expect, onTestFinished }) => {
   const directory = processes.folder();
   const [store = expect.unreachable(), other] = await openAll({ directory });
-  onTestFinished(async () => void (await Promise.all([store.close(), other?.close()])));
+  onTestFinished(async () => {
+    await Promise.all([store.close(), other?.close()]);
+  });
   // These leases outlast the test, so only the failure can end them.
   const lease = await store.lease({ ttlMs: 600_000 });
   const { holders, calls } = await runEverywhere(store, 600_000, ({ signal }) => once(signal, "abort"));

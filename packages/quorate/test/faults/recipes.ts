@@ -72,7 +72,7 @@ async function schedule(workload: Workload, store: Store, random: SeededRandom):
     { ttlMs: SHORT_TTL_MS },
   );
   while (!workload.isRecovering) await workload.think(1000);
-  for (const before = ticks.length; ticks.length === before && !workload.isAbandoned; ) await sleep(50);
+  for (const before = ticks.length; ticks.length === before && !workload.isAbandoned;) await sleep(50);
 }
 
 async function leader(workload: Workload, store: Store, random: SeededRandom): Promise<boolean> {

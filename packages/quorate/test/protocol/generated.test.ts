@@ -1,7 +1,7 @@
 /** The hand-written codecs of the hot paths agree with the code that is generated from the .proto files. */
 
 import { type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
-import * as fc from "fast-check";
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import * as kv from "../../src/protocol/gen/kv_pb.js";
 import * as watch from "../../src/protocol/gen/watch_pb.js";

@@ -5,7 +5,7 @@
 
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import * as fc from "fast-check";
+import fc from "fast-check";
 import protobufjs from "protobufjs";
 import { describe, expect, it } from "vitest";
 import * as protocol from "../../src/protocol/index.js";

@@ -2,7 +2,7 @@
 
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import * as fc from "fast-check";
+import fc from "fast-check";
 import protobufjs from "protobufjs";
 import { expect, it } from "vitest";
 import {

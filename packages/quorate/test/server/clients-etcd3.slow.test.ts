@@ -92,7 +92,11 @@ test("a watcher sees every put once and in order, also when the leader is killed
     const watcher = await etcd.watch().prefix("watched/").withPreviousKV().create();
     watcher.on("put", (kv, before) => seen.push(`${kv.value.toString()} after ${before?.value.toString() ?? "nothing"}`));
     const put = (value: number): Promise<unknown> =>
-      insisting(() => withClient(servers.endpoints, async (writer) => void (await writer.put("watched/key").value(value))));
+      insisting(() =>
+        withClient(servers.endpoints, async (writer) => {
+          await writer.put("watched/key").value(value);
+        }),
+      );
     for (let value = 1; value <= 5; value += 1) await put(value);
     const { killed } = await servers.killLeader();
     for (let value = 6; value <= 10; value += 1) await put(value);

@@ -13,9 +13,7 @@ import {
 import { OPEN, rangeRequest, readRange, TestStore, text } from "./harness.js";
 
 type Step =
-  | { readonly alarm: Alarm; readonly stands: boolean }
-  | { readonly member: MemberAttributes }
-  | { readonly put: string };
+  { readonly alarm: Alarm; readonly stands: boolean } | { readonly member: MemberAttributes } | { readonly put: string };
 
 const memberId = fc.bigInt({ min: 0n, max: 3n });
 const step: fc.Arbitrary<Step> = fc.oneof(

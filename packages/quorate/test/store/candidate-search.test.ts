@@ -85,14 +85,22 @@ describe.each([
   test("newer candidates are ignored", () => {
     const store = open();
     store.put({ key: "lock/data" });
-    expect(search(store, (requests) => void (requests === 1 && enter(store, HOLDER)))).toBe("next");
+    expect(
+      search(store, (requests) => {
+        if (requests === 1) enter(store, HOLDER);
+      }),
+    ).toBe("next");
   });
 
   test.each([1, 2])("a holder's key that loses its lease after request %d still counts", (at) => {
     const store = open();
     enter(store, HOLDER);
     store.put({ key: "lock/data" });
-    expect(search(store, (requests) => void (requests === at && store.put({ key: "lock/aa" })))).toMatch(/lock\/aa$/);
+    expect(
+      search(store, (requests) => {
+        if (requests === at) store.put({ key: "lock/aa" });
+      }),
+    ).toMatch(/lock\/aa$/);
   });
 
   test("a key without its lease counts as a holder's only if it was rewritten", () => {
@@ -132,7 +140,11 @@ describe.each([
   test("a key that becomes a candidate during the search is newer, and is ignored", () => {
     const store = open();
     store.put({ key: "lock/aa" });
-    expect(search(store, (requests) => void (requests === 2 && recreate(store, HOLDER)))).toBe("next");
+    expect(
+      search(store, (requests) => {
+        if (requests === 2) recreate(store, HOLDER);
+      }),
+    ).toBe("next");
   });
 
   test("the holder is found among more data keys than one request can check", () => {

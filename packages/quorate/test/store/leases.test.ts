@@ -1,5 +1,5 @@
 /** Leases in the store: attaching keys, and deleting them with their lease, at one revision and in key order. */
-import * as fc from "fast-check";
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodeCommand, encodeLeaseIds } from "../../src/store/index.js";
 import { STEP_KEYS } from "../../src/store/steps.js";

@@ -2,7 +2,7 @@
  * Runs random histories on the store and on the model. All responses must match, even when the store is snapshotted, restored and
  * garbage-collected at random points. At the end, every revision of every key must match.
  */
-import * as fc from "fast-check";
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { checkTxnRequest, type RequestOp, type TxnRequest } from "../../src/protocol/index.js";
 import { compare, deleteRequest, OPEN, putRequest, rangeRequest, TestStore, type Texts, text } from "./harness.js";

@@ -1,5 +1,5 @@
 /** Store snapshots are captured synchronously, are deterministic, and are rejected as a whole if any part is invalid. */
-import * as fc from "fast-check";
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { CHUNK_BYTES, encodeAttributes, encodeCommand, KvMachine, SnapshotError } from "../../src/store/index.js";
 import { OPEN, TestStore } from "./harness.js";

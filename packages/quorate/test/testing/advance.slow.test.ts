@@ -19,7 +19,7 @@ const now = "2030-01-01T00:00:00Z";
 afterEach(() => void vi.useRealTimers());
 
 async function repeat(step: () => unknown): Promise<void> {
-  for (const end = performance.now() + SLOW_MS; performance.now() < end; ) await step();
+  for (const end = performance.now() + SLOW_MS; performance.now() < end;) await step();
 }
 
 async function expectToBeAwaited(work: (store: Store) => unknown): Promise<void> {

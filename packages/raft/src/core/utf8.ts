@@ -38,7 +38,7 @@ function encodeAscii(text: string): Uint8Array | null {
 /** @internal Decodes UTF-8. Returns null for an overlong or truncated sequence, a surrogate, or a code point beyond U+10FFFF. */
 export function decodeUtf8(bytes: Uint8Array): string | null {
   let text = "";
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const first = bytes[at] ?? 0;
     const length = first < 0x80 ? 1 : first < 0xc2 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : first < 0xf5 ? 4 : 0;
     if (length === 0 || at + length > bytes.length) return null;

@@ -45,7 +45,7 @@ export function runTask<T>(body: () => Task<T>, finished: (error: Error | null, 
   }
   // Synchronous completions are handled in a loop, not by recursion, so that a long task cannot overflow the stack.
   const drive = (error: Error | null, value: unknown): void => {
-    for (let completed: Completed | null = { error, value }; completed !== null; ) {
+    for (let completed: Completed | null = { error, value }; completed !== null;) {
       let step: IteratorResult<Operation, T>;
       try {
         step = completed.error === null ? task.next(completed.value) : task.throw(completed.error);

@@ -215,7 +215,7 @@ export abstract class ScriptedCluster<Process extends TestProcess> implements Te
     const { time, call } = this.run;
     let isOver = false;
     const poll = async (): Promise<Awaited<Found> | undefined> => {
-      for (const start = time.now(); !isOver; ) {
+      for (const start = time.now(); !isOver;) {
         this.#throwIfOver();
         const before = time.now();
         const found = await find();

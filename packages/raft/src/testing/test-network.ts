@@ -17,7 +17,9 @@ export class TestNetwork {
 
   constructor(network: VirtualNetwork<SentMessage>) {
     this.#network = network;
-    network.onIncident = (what, _from, _to, message) => void (what === "lost" && message != null && markLost(message));
+    network.onIncident = (what, _from, _to, message) => {
+      if (what === "lost" && message != null) markLost(message);
+    };
   }
 
   set(options: NetworkOptions): void {

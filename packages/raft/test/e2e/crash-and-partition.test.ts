@@ -24,7 +24,7 @@ test("acknowledged writes survive a partition, a leader crash and a crash of the
   const nextBit = (): number => 2 ** attempts++;
   /** Retries, because a busy machine can cause an election at any time. */
   async function write(names: readonly string[]): Promise<void> {
-    for (let answer: Answer | undefined; answer?.ok !== true; ) {
+    for (let answer: Answer | undefined; answer?.ok !== true;) {
       expect(attempts, JSON.stringify(answer)).toBeLessThan(50);
       const bit = nextBit();
       answer = await cluster.add((await cluster.leader(names)).name, bit);

@@ -28,7 +28,7 @@ function byteSet() {
 }
 
 async function retrying<T>(call: () => Promise<T>): Promise<T> {
-  for (const deadline = Date.now() + GENEROUS_MS; ; ) {
+  for (const deadline = Date.now() + GENEROUS_MS; ;) {
     try {
       return await call();
     } catch (error) {
@@ -45,7 +45,9 @@ async function setUp() {
   }));
   const folder = processes.folder();
   const hosts = new Map<string, current.RaftHost<ReturnType<typeof byteSet>>>();
-  onTestFinished(async () => void (await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })))));
+  onTestFinished(async () => {
+    await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })));
+  });
   const builds = new Map<string, typeof current>();
   async function open(id: string, build: typeof current, more: Partial<current.RaftHostOptions> = {}): Promise<void> {
     builds.set(id, build);
@@ -294,7 +296,9 @@ test.skipIf(OLD_PROGRAM === undefined)(
       });
     const counter = define(current);
     const hosts = new Map<string, current.RaftHost<ReturnType<typeof counter>, { counter: typeof counter }>>();
-    onTestFinished(async () => void (await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })))));
+    onTestFinished(async () => {
+      await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })));
+    });
     const folder = processes.folder();
     const hostOf = (id: string) => present(hosts.get(id), id);
     async function deploy(id: string, build: typeof current): Promise<void> {

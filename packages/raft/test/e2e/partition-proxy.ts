@@ -40,7 +40,7 @@ export class PartitionProxy {
     // All members dial from one address, so only the handshake identifies the sender.
     const handshake = new HandshakeReader();
     let from: string | null = null;
-    near.on("data", (chunk) => {
+    near.on("data", (chunk: Buffer) => {
       if (from !== null) return;
       const envelope = handshake.push(chunk);
       if (envelope !== null) from = isProbe(envelope) ? "" : decodeOpening(envelope).hello.name;
@@ -51,7 +51,7 @@ export class PartitionProxy {
     ] as const) {
       this.#sockets.add(source);
       source.on("error", () => undefined);
-      source.on("data", (chunk) => {
+      source.on("data", (chunk: Buffer) => {
         if (this.#isolated !== null && (this.#isolated === to || this.#isolated === from)) this.#broken.add(near);
         if (!this.#broken.has(near)) target.write(chunk);
       });

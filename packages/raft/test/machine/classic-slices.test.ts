@@ -8,7 +8,15 @@ import { VirtualNodes } from "../runtime/virtual-nodes.js";
 /** Returns the largest number of commands that ran in one turn of the event loop. */
 function mostInOneTurn(count: number, micros: number): number {
   let [ran, ranBefore, most] = [0, 0, 0];
-  const machine = defineMachine({ version: 1, initial: {}, commands: { work: () => void ran++ } });
+  const machine = defineMachine({
+    version: 1,
+    initial: {},
+    commands: {
+      work: () => {
+        ran += 1;
+      },
+    },
+  });
   // Its leader logs the commands unchanged.
   const replaying = () => {
     const instance = machine();

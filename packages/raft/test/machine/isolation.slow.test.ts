@@ -48,7 +48,7 @@ const containersOf = (state: State) => [state.small, state.long, state.rows[0]?.
 
 /** Makes more than the 20,000 reads after which a query counts as long. */
 function scan(state: State): void {
-  for (let left = 11_000; left > 0; ) for (const entry of state.ledger.values()) left -= entry.cents;
+  for (let left = 11_000; left > 0;) for (const entry of state.ledger.values()) left -= entry.cents;
 }
 
 const commands = {

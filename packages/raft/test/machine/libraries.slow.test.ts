@@ -134,7 +134,7 @@ const encoded = (value: unknown): string => new TextDecoder().decode(defaultCode
 function runCase({ run }: Case, state: Shop, input: Input): unknown {
   const seen = input.isSeen ? state.orders[input.id] : undefined;
   // An entry of the ledger takes two reads: one for the record, and one for its field.
-  for (let left = input.reads; left > 0; )
+  for (let left = input.reads; left > 0;)
     for (const entry of state.ledger.values()) {
       left -= 2 * entry.cents;
       if (left <= 0) break;

@@ -136,12 +136,13 @@ export class LocalLeader<State, Commands> {
       }
     };
     let batch = this.leader.begin();
-    for (let next = 0; next < commands.length; ) {
+    for (let next = 0; next < commands.length;) {
       batch.add(commands[next++] as Uint8Array, PLAIN_SLOT);
       const endsBatch = random.chance(500) || next === commands.length;
       if (endsBatch) appended.push(...batch.take().entries);
       if (random.chance(400)) applyFirst(1 + random.below(2));
       // This freezes the state, so that the next entry replaces the containers that it changes.
+      // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect
       if (random.chance(300)) void this.machine.state;
       if (!this.leader.mayRunAhead()) applyFirst(appended.length);
       if (endsBatch && random.chance(100)) [appended, next] = [[], results.length];

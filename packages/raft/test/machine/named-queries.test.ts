@@ -156,6 +156,7 @@ it("the types are exact, and programs without queries keep theirs", () => {
   const wrap = <S, C, E>(definition: MachineDefinition<S, C, E>, node: RaftNode<DefinedMachine<S>>) => definition.client(node);
 
   // The compiler checks this function, which is never called.
+  // oxlint-disable-next-line typescript/no-meaningless-void-operator -- see above
   void ((
     route: GroupRoute<DefinedMachine<State>>,
     other: GroupRoute<DefinedMachine<{ n: 1 }>>,

@@ -113,6 +113,7 @@ test.each(SEEDS)("seed %i", (seed) => {
     while (entries.length > 1 && random.chance(entries.length > 1 + (seed % 8) ? 600 : 100)) applyOne();
     if (random.chance(100)) pending.sweep();
     // This freezes the state, so that the next entry replaces the containers that it changes.
+    // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect
     if (random.chance(100)) void tree.root;
     if (!random.chance(10)) continue;
     // The unapplied entries are lost.

@@ -370,7 +370,11 @@ test("a watch reports a change of order", async () => {
   const machine = defineMachine({
     version: 1,
     initial: new Set(["a", "b"]),
-    commands: { touch: (recent, key: string) => void (recent.delete(key) && recent.add(key)) },
+    commands: {
+      touch: (recent, key: string) => {
+        if (recent.delete(key)) recent.add(key);
+      },
+    },
   });
   const leader = new LocalLeader(machine).settle();
   const results = machine.watch(localNode(leader).node, (recent) => recent);

@@ -75,7 +75,10 @@ function arrayOperations({ target, value, index, other }) {
     test: () => [target.some((each) => rank(each) > 5), target.every(isLeaf), target.indexOf(target.at(-1))],
     derive: () => [target.slice(-2), target.concat([1]).length, target.flat().length, target.map(rank), target.filter(keeps)],
     reduce: () => target.reduce((sum, each) => sum + rank(each), 0),
-    touchAll: () => target.forEach((each) => void (_.isPlainObject(each) && each.n === index && Object.assign(each, { n: 9 }))),
+    touchAll: () =>
+      target.forEach((each) => {
+        if (_.isPlainObject(each) && each.n === index) Object.assign(each, { n: 9 });
+      }),
     resume: () => [resumed(target.values()), resumed(target.entries())],
     sortBy: () => _.sortBy(target, rank).slice(0, 3),
   };

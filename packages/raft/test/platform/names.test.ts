@@ -142,7 +142,9 @@ describe("links", () => {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
     });`;
     const worker = new Worker(code, { eval: true });
-    onTestFinished(async () => void (await worker.terminate()));
+    onTestFinished(async () => {
+      await worker.terminate();
+    });
     await once(worker, "message");
     for (let count = 0; count < 2; count += 1) {
       const socket = connect(silent);

@@ -76,7 +76,7 @@ describe("peers", () => {
     const proxy = createPlainServer((caller) =>
       caller
         .on("error", () => undefined)
-        .once("data", (hello) => {
+        .once("data", (hello: Buffer) => {
           const callee = connectPlain(b.transport.port ?? 0, "127.0.0.1").on("error", () => undefined);
           callee.write(hello);
           callee.once("data", () => [caller.destroy(), callee.resetAndDestroy()]);
@@ -96,7 +96,7 @@ describe("peers", () => {
     const { certFile, keyFile } = folder.authority("ca").issue("b");
     const received: unknown[] = [];
     const server = createServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, (socket) =>
-      socket.on("data", (chunk) => received.push(chunk)).on("error", () => undefined),
+      socket.on("data", (chunk: Buffer) => received.push(chunk)).on("error", () => undefined),
     );
     things.push(server);
     await once(server.listen(0, "127.0.0.1"), "listening");
@@ -111,7 +111,7 @@ describe("peers", () => {
     const [a, b] = [await endpoint("a", { secret: OLD }), await endpoint("b", { secret: OLD })];
     const fromServer: Buffer[] = [];
     const proxy = createPlainServer((client) => {
-      const server = connectPlain(b.transport.port ?? 0, "127.0.0.1").once("data", (chunk) => fromServer.push(chunk));
+      const server = connectPlain(b.transport.port ?? 0, "127.0.0.1").once("data", (chunk: Buffer) => fromServer.push(chunk));
       pipeline(client, server, client, () => undefined);
     });
     things.push(proxy);

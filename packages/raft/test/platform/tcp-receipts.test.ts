@@ -150,7 +150,7 @@ describe("between nodes", () => {
     const proxy = createServer((near) => {
       const far = connect({ host: "127.0.0.1", port: b.transport.port ?? 0 });
       let left = 5000;
-      near.on("data", (data) => {
+      near.on("data", (data: Buffer) => {
         far.write(data.subarray(0, left));
         left = Math.max(0, left - data.length);
       });

@@ -200,7 +200,7 @@ describe("a dialed address that misbehaves", () => {
   async function answering(bytes: (opening: Uint8Array) => Uint8Array | null, handshakeTimeoutMs = 5000): Promise<Endpoint> {
     const server = createServer((socket) => {
       socket.on("error", () => undefined);
-      socket.on("data", (chunk) => {
+      socket.on("data", (chunk: Buffer) => {
         const answer = bytes(chunk);
         if (answer === null) socket.destroy();
         else socket.write(answer);

@@ -164,8 +164,7 @@ export function introduce(...endpoints: readonly Endpoint[]): void {
 }
 
 export type Answer =
-  | { readonly kind: "accepted"; readonly hello: PeerHello }
-  | { readonly kind: "refused"; readonly reason: string };
+  { readonly kind: "accepted"; readonly hello: PeerHello } | { readonly kind: "refused"; readonly reason: string };
 
 /** A connection for raw bytes. */
 export class RawClient {
@@ -176,7 +175,7 @@ export class RawClient {
   constructor(port: number | null) {
     this.socket = connect({ host: "127.0.0.1", port: port ?? 0, noDelay: true });
     this.socket.on("error", () => undefined);
-    this.socket.on("data", (chunk) => {
+    this.socket.on("data", (chunk: Buffer) => {
       this.#bytes = Buffer.concat([this.#bytes, chunk]);
     });
     this.ended = deadline("the end of a connection", once(this.socket, "close"));
@@ -293,7 +292,7 @@ export class RawServer {
       const reader = new HandshakeReader();
       let greeted: Channel | null = null;
       socket.on("error", () => undefined);
-      socket.on("data", (chunk) => {
+      socket.on("data", (chunk: Buffer) => {
         if (greeted !== null) {
           if (greeted === "main") onData(chunk, socket);
           return;

@@ -12,7 +12,7 @@ const DEFAULT_SEGMENTS = { segmentBytes: 64 * MEBIBYTE };
 /** Commits commands one at a time, so that each has a batch of its own. */
 function commit(world: VirtualNodes, name: string, count: number, bytes = 1): void {
   const command = new Uint8Array(bytes).fill(7);
-  for (let done = 0; done < count; ) {
+  for (let done = 0; done < count;) {
     const before = done;
     submitProposal(world.node(name).host, command, 5000, (error) => {
       expect(error).toBeNull();

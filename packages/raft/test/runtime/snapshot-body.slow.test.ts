@@ -28,7 +28,7 @@ function verdict(body: Uint8Array, returnsChunks: boolean, below: (limit: number
   const reader = new BodyReader(returnsChunks);
   const max = [2, 100, 3000, 70_000][below(4)] ?? 2;
   try {
-    for (let at = 0; at < body.length; ) {
+    for (let at = 0; at < body.length;) {
       const length = below(max);
       reader.push(body.subarray(at, at + length));
       at += length;

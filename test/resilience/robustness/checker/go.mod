@@ -1,7 +1,7 @@
 // The versions match those of the etcd that the contract suite builds, so that both share Go's build cache.
 module robustness
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/coreos/go-semver v0.3.1

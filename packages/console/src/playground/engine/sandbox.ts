@@ -108,7 +108,7 @@ export class Sandbox {
   advanceTo(time: number, isFound: () => boolean = () => false): void {
     const continues = (): boolean => this.violation === null && !isFound();
     // A callback may schedule another for the same moment, so repeat until nothing runs before the marker.
-    for (let steps = 2; steps > 1 && continues(); ) {
+    for (let steps = 2; steps > 1 && continues();) {
       let reached = false;
       this.scheduler.schedule(time - this.now, () => {
         reached = true;

@@ -39,7 +39,7 @@ export class Contenders {
       leave: async (failed, cleanUp) => {
         if (failed !== null) entry.abandoned = withWrite(entry.abandoned, failed);
         // Another call may come and fail during the cleanup.
-        for (let done: Abandoned | null = null; entry.calls === 1 && entry.abandoned !== null && entry.abandoned !== done; ) {
+        for (let done: Abandoned | null = null; entry.calls === 1 && entry.abandoned !== null && entry.abandoned !== done;) {
           done = entry.abandoned;
           await cleanUp(done);
         }

@@ -174,7 +174,7 @@ export class CandidateQueue {
       (await txn(this.#call, txnRequest({ compare, success: [deleteOp({ key })] }))).response.succeeded;
     if (await deleteIf(wasCreatedAt(key, token), hasVersion(key, writes))) return;
     // The predecessor may leave between the search and the deletion. There are only so many older candidates.
-    for (let previous: Uint8Array | null = null; ; ) {
+    for (let previous: Uint8Array | null = null; ;) {
       const turn = await this.#searchTurn(name, key, token);
       if (turn.is !== "waits" || (previous !== null && Buffer.compare(previous, turn.for) === 0)) return;
       if (await deleteIf(isAtRevision(key, lastRevision), ...wasCreatedBefore(turn.for, token))) return;

@@ -34,7 +34,7 @@ const RESPONSE_MS = 50;
 export function linkToDev(): ProcessControl {
   let processes: readonly DevProcess[] | null = null;
   process.on("message", (message) => {
-    if (message === STOP_REQUEST && process.connected) process.disconnect();
+    if (message === STOP_REQUEST && process.connected) process.disconnect?.();
     processes = processList.safeParse(message).data?.processes ?? processes;
   });
   return {

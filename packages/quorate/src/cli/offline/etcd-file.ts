@@ -63,7 +63,7 @@ export async function readEtcdSnapshot(path: string, options: ReadOptions, progr
 function readExactly(file: FileHandle, position: number, length: number): Uint8Array {
   // Not a Buffer, whose `subarray` is several times slower.
   const bytes = new Uint8Array(length);
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const count = readSync(file.fd, bytes, at, length - at, position + at);
     if (count === 0) throw new EtcdSnapshotError("became shorter while it was read: wait until it is complete");
     at += count;

@@ -67,7 +67,7 @@ export class StandardOutput {
   #writeToFile(data: string | Uint8Array): void {
     const bytes = typeof data === "string" ? Buffer.from(data) : data;
     try {
-      for (let at = 0; at < bytes.length; ) at += writeSync(this.#stream.fd, bytes, at);
+      for (let at = 0; at < bytes.length;) at += writeSync(this.#stream.fd, bytes, at);
     } catch (error) {
       this.#failed(error instanceof Error ? error : new Error(String(error)));
     }

@@ -53,7 +53,14 @@ export class Batcher {
   async #send(batch: readonly Pending[], earlierSends: number): Promise<void> {
     const timeoutMs = Math.min(...batch.map(({ options }) => options.timeoutMs ?? DEFAULT_TIMEOUT_MS));
     let sends = earlierSends;
-    const options = { timeoutMs, signal: this.#calls.closing, isRelease: this.#isRelease, onSend: () => void ++sends };
+    const options = {
+      timeoutMs,
+      signal: this.#calls.closing,
+      isRelease: this.#isRelease,
+      onSend: () => {
+        sends += 1;
+      },
+    };
     const names = commonNames(batch.map((each) => each.names));
     try {
       const { header, response } = await withNames(names, () => txn(this.#calls, transactionOf(batch), "repeatable", options));

@@ -92,7 +92,7 @@ class LockQueue extends Queue {
 
   async #searchTurn(key: Uint8Array, token: number, signal: AbortSignal): Promise<SearchedTurn> {
     const search = searchingTurn(this.nameBytes, key, token);
-    for (let step = search.next(); ; ) {
+    for (let step = search.next(); ;) {
       if (step.done === true) return step.value;
       const request = step.value;
       step = search.next(await this.request(signal, (options) => txn(this.context.calls, request, "read", options)));

@@ -20,7 +20,7 @@ export async function followOwnKey(
   const { key, token, lease, ended: signal } = claim;
   const retryLater = (): Promise<void> => calls.pause(POLL_MS, signal, true);
   let isDetached = false;
-  for (let seen = confirmed; !signal.aborted && !calls.closing.aborted; ) {
+  for (let seen = confirmed; !signal.aborted && !calls.closing.aborted;) {
     // If the server refuses the watch, for example at its limit of watchers, this loop polls.
     const change = await untilChanged(backgroundWatches, key, seen, signal, isDetached ? POLL_MS : undefined).catch(retryLater);
     // The event is proof. A read to confirm it could stall while the next holder is already working.

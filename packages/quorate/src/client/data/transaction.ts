@@ -214,7 +214,7 @@ export async function transact<Value, Input, Result>(
 ): Promise<Result> {
   const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
   const deadline = calls.clock.monotonicMs() + timeoutMs;
-  for (const backoff = pauses(); ; ) {
+  for (const backoff = pauses(); ;) {
     const pause = backoff.next().value;
     const attempt = new Attempt(calls, codec, options);
     try {

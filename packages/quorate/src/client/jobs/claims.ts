@@ -67,7 +67,7 @@ export class Claims {
     const { name, signal } = this.#job;
     const suffixes = [JobKey.record, JobKey.totals, JobKey.request, JobKey.schedule, JobKey.pause];
     // Only the record names the key of its run, and both must be read together, or a run that ends in between would look dead.
-    for (let lease: string | undefined; ; ) {
+    for (let lease: string | undefined; ;) {
       const success = [...suffixes, ...(lease === undefined ? [] : [`/${lease}`])].map((each) =>
         rangeOp({ key: jobKey(name, each) }),
       );
@@ -118,7 +118,11 @@ export class Claims {
       claim.sending();
       this.#unstarted = [...this.#unstarted, runIdOf(record)].slice(-MAX_UNSTARTED);
       // Stopping the job does not abort this request, because no other process would run a tick that it has claimed.
-      const { header, response } = await txn(calls, request, "repeatable", { onSend: () => void ++sends });
+      const { header, response } = await txn(calls, request, "repeatable", {
+        onSend: () => {
+          sends += 1;
+        },
+      });
       const [current] = keyValuesOf(response.responses[0]);
       // If a response was lost, the repetition finds the record that the first copy wrote.
       const isOwn = current !== undefined && Buffer.compare(current.value, value) === 0;

@@ -54,7 +54,7 @@ export async function parseTicks(cron: string, timeZone: string, now = Date.now(
  */
 export function latestTick(ticks: Ticks, due: number, now: number): number {
   let latest = due;
-  for (let end = now; end - latest >= 1000; ) {
+  for (let end = now; end - latest >= 1000;) {
     const middle = Math.floor((latest + end) / 2);
     const next = ticks.after(middle);
     if (next !== null && next <= end) latest = next;

@@ -46,7 +46,12 @@ export class Presence {
     const register = async (): Promise<Lease> => {
       const lease = await untilAborted(this.#currentLease(), signal, () => calls.check(signal));
       const request = registration(job, keyUnder(lease), lease, since);
-      await txn(calls, request, "repeatable", { signal, onSend: () => void ++unanswered }).catch((error: unknown) => {
+      await txn(calls, request, "repeatable", {
+        signal,
+        onSend: () => {
+          unanswered += 1;
+        },
+      }).catch((error: unknown) => {
         if (hasCode(error, "lost")) void lease.release();
         throw error;
       });

@@ -136,7 +136,7 @@ export async function runJob(call: InnerCall, readable: Readable, name: string, 
 async function isTakenInTime(call: InnerCall, key: Uint8Array, revision: number): Promise<boolean> {
   const isPending = async (): Promise<boolean> => (await range(call, { key })).kvs[0]?.createRevision === revision;
   try {
-    for (const deadline = performance.now() + START_TIMEOUT_MS; performance.now() < deadline && (await isPending()); )
+    for (const deadline = performance.now() + START_TIMEOUT_MS; performance.now() < deadline && (await isPending());)
       await sleep(POLL_MS);
     return !(await txn(call, { compare: [wasCreatedAt(key, revision)], success: [deleteOp({ key })] })).succeeded;
   } catch (error) {

@@ -96,7 +96,7 @@ export async function readHistory(call: InnerCall, { key, revision, known }: His
   if (known !== null && ((await range(call, { key, keysOnly: true })).kvs[0]?.modRevision ?? 0) === known) return null;
   const versions: KeyVersion[] = [];
   try {
-    for (let at = revision, bytes = 0; versions.length < PAGE_VERSIONS && bytes < READ_BYTES; ) {
+    for (let at = revision, bytes = 0; versions.length < PAGE_VERSIONS && bytes < READ_BYTES;) {
       const [found] = (await range(call, { key, revision: at })).kvs;
       if (found !== undefined) versions.push(versionOf(found, at === 0 ? found.value.length : OLD_VALUE_BYTES));
       if (found === undefined || found.version === 1) return { versions, end: "created" };

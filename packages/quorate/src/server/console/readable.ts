@@ -36,7 +36,7 @@ export class Readable {
   /** `key` has one character per byte. */
   has(key: string): boolean {
     if (this.isEverything) return true;
-    for (let first = 0, last = this.#ranges.length - 1; first <= last; ) {
+    for (let first = 0, last = this.#ranges.length - 1; first <= last;) {
       const middle = (first + last) >>> 1;
       const { low, high } = this.#ranges[middle] as KeyRange;
       if (key < low) last = middle - 1;

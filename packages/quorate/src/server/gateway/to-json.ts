@@ -120,7 +120,7 @@ class ChunkReader {
 
   bytes(length: number): Buffer {
     const parts: Buffer[] = [];
-    for (let missing = length; missing > 0; ) {
+    for (let missing = length; missing > 0;) {
       this.#refill();
       const part = this.#chunk.subarray(this.#at, this.#at + missing);
       parts.push(part);

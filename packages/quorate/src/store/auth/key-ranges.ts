@@ -58,7 +58,7 @@ export function covers(roles: readonly RoleData[], operation: Operation, { low, 
 /** The end of the last range that starts at or before `key`, or "" if there is none. */
 function endOfRangeAt(ranges: readonly KeyRange[], key: string): string {
   let end = "";
-  for (let first = 0, last = ranges.length - 1; first <= last; ) {
+  for (let first = 0, last = ranges.length - 1; first <= last;) {
     const middle = (first + last) >>> 1;
     const range = ranges[middle] as KeyRange;
     if (range.low <= key) {

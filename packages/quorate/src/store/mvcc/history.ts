@@ -49,7 +49,7 @@ export function linkAfter(log: RecordLog, newest: number, head: RecordHead, curs
  */
 function jumpsOverOne(depth: number): boolean {
   // A depth has at most 32 bits, and the largest weight in it has as many ones as it has bits, or one fewer.
-  for (let rest = depth; ; ) {
+  for (let rest = depth; ;) {
     if (rest <= 2) return true;
     const ones = -1 >>> Math.clz32(rest);
     if (rest === ones) return false;

@@ -124,7 +124,7 @@ export class KeyOrder {
   private countBelow({ slots, abbreviations, prefixLength }: Leaf, key: string): number {
     const abbreviated = abbreviate(key, prefixLength);
     let low = 0;
-    for (let high = abbreviations.length; low < high; ) {
+    for (let high = abbreviations.length; low < high;) {
       const middle = (low + high) >>> 1;
       const other = abbreviations[middle] as number;
       if (other < abbreviated || (other === abbreviated && this.keys.compareAt(slots[middle] as number, key) < 0))

@@ -93,7 +93,7 @@ class TreeNode<Range extends KeyRange> {
     if (!key.startsWith(prefix)) return ranges.length - 1;
     const abbreviated = abbreviate(key, prefix.length);
     let low = 1;
-    for (let high = abbreviations.length; low < high; ) {
+    for (let high = abbreviations.length; low < high;) {
       const middle = (low + high) >>> 1;
       const other = abbreviations[middle] as number;
       if (other < abbreviated || (other === abbreviated && (ranges[middle] as Range).low <= key)) low = middle + 1;

@@ -123,7 +123,7 @@ export function* collecting(
   const countable = Number.isFinite(fetch) && revision >= store.revision && store.tombstones === 0;
   const total = countable ? store.index.count(low, high, open) : null;
   let count = 0;
-  for (let from = low; ; ) {
+  for (let from = low; ;) {
     // Only the first page may be short. Later pages may include keys added since the read began, so they must be large enough to
     // outpace concurrent writes.
     const page = store.index.page(from, high, open, total !== null && from === low ? Math.min(STEP_KEYS, fetch) : STEP_KEYS);
@@ -254,7 +254,7 @@ export function* writingSelection(
   chunks: Uint8Array[] | null,
 ): Steps<StoreFault | null> {
   const cursor = new RecordCursor();
-  for (let next = 0; ; ) {
+  for (let next = 0; ;) {
     next = writeSome(store, writer, selection, next, cursor);
     if (next === selection.references.length) break;
     chunks?.push(writer.cut());

@@ -442,7 +442,7 @@ export function* walkRecords(
   let bytes = 0;
   for (const [position, slab] of slabs.entries()) {
     const end = position === slabs.length - 1 ? lastUsed : slab.used;
-    for (let offset = 0; offset < end; ) {
+    for (let offset = 0; offset < end;) {
       cursor.moveTo(slab, offset / 8);
       if (cursor.modRevision > revision) return;
       const { size } = cursor;

@@ -90,7 +90,7 @@ export function* deletingRange(store: MvccStore, request: DeleteRangeRequest, bu
   } else {
     const open = isOpenEnd(request.rangeEnd);
     const high = open ? store.index.last() : keyFromBytes(request.rangeEnd);
-    for (let from = low; high !== undefined && from <= high; ) {
+    for (let from = low; high !== undefined && from <= high;) {
       const page = store.index.page(from, high, open, STEP_KEYS);
       deleted += deletePage(store, page, kept, budget);
       if (page.next === null) break;

@@ -79,7 +79,7 @@ export function* snapshotChunks(state: FrozenState): Generator<Uint8Array, void,
   let count = 0;
   for (const [position, slab] of slabs.entries()) {
     const end = position === slabs.length - 1 ? lastUsed : slab.used;
-    for (let offset = 0; offset < end; ) {
+    for (let offset = 0; offset < end;) {
       cursor.moveTo(slab, offset / 8);
       offset += cursor.size;
       if (cursor.isDead(state.compactedRevision)) continue;
@@ -145,7 +145,7 @@ class Chunker {
   }
 
   add(bytes: Uint8Array, start = 0, end = bytes.length): void {
-    for (let from = start; from < end; ) {
+    for (let from = start; from < end;) {
       const part = Math.min(end - from, CHUNK_BYTES - this.at);
       this.chunk.set(part === bytes.length ? bytes : bytes.subarray(from, from + part), this.at);
       this.at += part;

@@ -67,8 +67,7 @@ const NO_PAYLOAD = Buffer.alloc(0);
 const STATUS_431 = new PreparedHeaders([{ name: ":status", value: "431" }]);
 
 type KnownRequest<Head> =
-  | { readonly isValid: true; readonly announcedBytes: number; readonly head: Head }
-  | { readonly isValid: false };
+  { readonly isValid: true; readonly announcedBytes: number; readonly head: Head } | { readonly isValid: false };
 
 export class Connection<Head> implements StreamOwner, FrameListener, Watched {
   readonly sender: Sender;

@@ -23,7 +23,7 @@ export class UnsentData {
   /** Writes the next `length` bytes, which must exist. */
   take(into: Buffer, start: number, length: number): void {
     const end = start + length;
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const chunk = this.#chunks[this.#first] as Uint8Array;
       const bytes = Math.min(chunk.length - this.#sentOfFirst, end - at);
       into.set(bytes === chunk.length ? chunk : chunk.subarray(this.#sentOfFirst, this.#sentOfFirst + bytes), at);
@@ -56,7 +56,7 @@ export class HeldData {
   bytes = 0;
 
   add(chunk: Uint8Array): void {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const last = this.#blocks.at(-1);
       if (last === undefined || this.#usedBytes === last.length) {
         const wanted = Math.max(chunk.length - at, this.bytes, MIN_BLOCK_BYTES);

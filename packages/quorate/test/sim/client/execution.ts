@@ -178,6 +178,7 @@ export class Execution {
 
   /** A signal that is overdue is aborted as it is read, and its listener then tells this function. */
   #pollSignals(): void {
+    // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect
     for (const signal of this.#taken) void signal.aborted;
   }
 

@@ -1,5 +1,5 @@
 /** The bbolt reader and writer. test/compatibility/migration checks both against etcd's own programs. */
-import * as fc from "fast-check";
+import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type BoltEntry, Meta, metaChecksum, PageFlag } from "../../../src/store/etcd-snapshot/bolt-format.js";
 import { EtcdSnapshotError } from "../../../src/store/etcd-snapshot/index.js";

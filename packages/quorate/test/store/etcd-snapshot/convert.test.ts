@@ -1,5 +1,5 @@
 /** Conversions between the store and etcd's database. */
-import * as fc from "fast-check";
+import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { EtcdSnapshotError, exportingToEtcd, importingFromEtcd } from "../../../src/store/etcd-snapshot/index.js";
 import { encodeLease, encodeRevision, encodeUint64 } from "../../../src/store/etcd-snapshot/schema.js";

@@ -1,5 +1,5 @@
 /** Compares the watch hub with a model: a list of all events. */
-import * as fc from "fast-check";
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { RequestOp } from "../../../src/protocol/index.js";
 import { OPEN, putRequest } from "../harness.js";

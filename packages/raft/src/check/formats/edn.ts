@@ -77,7 +77,7 @@ class EdnReader {
 
   /** The first character of the next form, or the closing bracket; "" at the end of the text. */
   peek(): string {
-    for (let discarded = 0; ; ) {
+    for (let discarded = 0; ;) {
       this.#skip(SPACE);
       const next = this.#text[this.#at] ?? "";
       if (next === ";") this.#skipComment();

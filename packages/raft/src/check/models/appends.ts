@@ -97,7 +97,7 @@ function comesFromOneAlone(text: string, texts: readonly string[]): boolean {
 function withoutUnseen(items: readonly Item[]): readonly Item[] {
   const kept = new Set(items.filter(({ operation, text }) => operation.return !== null || text === null));
   const seen = [...kept].map(seenBy).filter((text) => text !== null);
-  for (let before = -1; before !== kept.size; ) {
+  for (let before = -1; before !== kept.size;) {
     before = kept.size;
     for (const item of items) {
       if (kept.has(item) || !seen.some((value) => mayShow(value, item))) continue;

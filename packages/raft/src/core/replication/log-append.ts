@@ -97,8 +97,7 @@ export type ProposeRefusal = "notLeader" | "overloaded" | "tooLarge" | "transfer
 
 /** Where the first of the proposed commands was appended, or why none was. */
 export type ProposeOutcome =
-  | { readonly firstIndex: Index; readonly term: Term; readonly counts?: readonly number[] }
-  | { readonly refusal: ProposeRefusal };
+  { readonly firstIndex: Index; readonly term: Term; readonly counts?: readonly number[] } | { readonly refusal: ProposeRefusal };
 
 /** Appends the commands if this server leads and has capacity for all of them. Otherwise appends nothing. */
 export function proposeCommands(

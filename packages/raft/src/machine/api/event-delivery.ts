@@ -156,7 +156,7 @@ export class EventDelivery implements EventHandling {
   async #dispatch(): Promise<void> {
     if (this.#isDispatching) return;
     this.#isDispatching = true;
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       await this.#timing.nextTurn();
       if (this.#hasUsedSlice) {
         // A node whose timer is late needs a timer phase and one more turn to send its heartbeats.

@@ -226,7 +226,7 @@ async function* results<Result>(
   const isAborted = (): boolean => signal?.aborted === true;
   try {
     // The first read is linearizable. Local reads suffice afterwards, because a member's state never goes back.
-    for (let last: { readonly listed: unknown } | null = null; !isAborted(); ) {
+    for (let last: { readonly listed: unknown } | null = null; !isAborted();) {
       const seen = feed.count;
       const result: Result | typeof UNMIGRATED = await read(last === null, { ...(signal && { signal }) }).catch(ifUnmigrated);
       if (isAborted()) return;

@@ -62,7 +62,7 @@ export function decodeLargeJson(bytes: Buffer, runBytes = RUN_BYTES): unknown {
 function endOfValue(bytes: Buffer, start: number, limit: number): number {
   for (let at = start, depth = 0; at < limit; at += 1) {
     const byte = bytes[at];
-    if (byte === QUOTE) for (at += 1; at < limit && bytes[at] !== QUOTE; ) at += bytes[at] === BACKSLASH ? 2 : 1;
+    if (byte === QUOTE) for (at += 1; at < limit && bytes[at] !== QUOTE;) at += bytes[at] === BACKSLASH ? 2 : 1;
     else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) depth += 1;
     else if (byte === CLOSE_ARRAY || byte === CLOSE_OBJECT) depth -= 1;
     if (depth < 0 || (depth === 0 && byte === COMMA)) return at;

@@ -18,7 +18,7 @@ type Range = readonly [start: number, end: number];
 /** The ranges of the elements that stay in an array, moved or not. Returns null if an index gets no element, or two. */
 function sourcesOf({ members, length, moves = NONE }: Change, before: number): Range[] | null {
   const sources: Range[] = [];
-  for (let index = 0, member = 0, move = 0; index < length || member < members.length || move < moves.length; ) {
+  for (let index = 0, member = 0, move = 0; index < length || member < members.length || move < moves.length;) {
     const setAt = (members[member]?.[0] ?? length) as number;
     const [to = length, from = 0, count = 0] = moves[move] ?? NONE;
     const next = Math.min(setAt, to);

@@ -207,7 +207,7 @@ function writeInteger(positive: number): void {
   for (let power = 10; power <= positive; power *= 10) length += 1;
   const bytes = reserve(length);
   end += length;
-  for (let rest = positive, at = end; rest > 0; ) {
+  for (let rest = positive, at = end; rest > 0;) {
     const tens = Math.floor(rest / 10);
     bytes[--at] = ZERO + (rest - 10 * tens);
     rest = tens;

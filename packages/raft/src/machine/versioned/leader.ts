@@ -213,7 +213,7 @@ export class Leader implements MachineLeader {
     this.#timers = new TimerQueue(this.#applied.timers);
     try {
       this.#rewrite ??= this.#rewriteWithinHeap(batch, version);
-      for (let bytes = 0; this.#rewrite !== null && bytes < OWN_BYTES; ) {
+      for (let bytes = 0; this.#rewrite !== null && bytes < OWN_BYTES;) {
         const next: Part | SmallMigration | null = this.#rewrite.next().value ?? null;
         const isSmall = next !== null && "changes" in next;
         const entry = isSmall ? batch.migration(version, next.changes, next.steps) : next && batch.part(next);

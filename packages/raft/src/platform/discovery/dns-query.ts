@@ -42,7 +42,7 @@ function overTcp(server: HostAndPort, query: Buffer): Promise<Buffer> {
     const socket = connect({ ...server, signal: AbortSignal.timeout(ATTEMPT_MS) });
     let received = Buffer.alloc(0);
     socket.on("error", reject).on("close", () => reject(new Error("the DNS server closed the connection")));
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       received = Buffer.concat([received, chunk]);
       if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) return;
       resolve(received.subarray(2));

@@ -92,7 +92,7 @@ class RealFile implements DiskFile {
   write(position: number, data: Uint8Array, callback: DiskCallback, inBackground = false): void {
     if (data.length <= SYNCHRONOUS_WRITE_BYTES && !inBackground) {
       const write = (): void => {
-        for (let at = 0; at < data.length; ) at += fs.writeSync(this.#descriptor, data, at, data.length - at, position + at);
+        for (let at = 0; at < data.length;) at += fs.writeSync(this.#descriptor, data, at, data.length - at, position + at);
       };
       return callback(this.#attempt("write", write));
     }

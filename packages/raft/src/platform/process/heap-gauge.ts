@@ -5,13 +5,7 @@
  * it is itself collected. The gauge therefore reads the old generation when it is notified of a major collection.
  */
 import { totalmem } from "node:os";
-import {
-  constants,
-  type NodeGCPerformanceDetail,
-  type PerformanceEntry,
-  PerformanceObserver,
-  performance,
-} from "node:perf_hooks";
+import { constants, type PerformanceEntry, PerformanceObserver, performance } from "node:perf_hooks";
 import v8 from "node:v8";
 import { resourceLimits } from "node:worker_threads";
 import { isAmple } from "../../runtime/api/heap-policy.js";
@@ -97,7 +91,7 @@ function busyMsSince({ startTime, duration }: PerformanceEntry, before: LoopTime
   return now.at - (startTime + duration) - Math.max(0, idleSince);
 }
 
-function isMajor({ detail }: PerformanceEntry & { readonly detail?: NodeGCPerformanceDetail }): boolean {
+function isMajor({ detail }: PerformanceEntry & { readonly detail?: { readonly kind: number } }): boolean {
   return detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
 }
 

@@ -130,7 +130,7 @@ export class TcpLink {
   /** Starts the peer handshake, after the TLS handshake if there is one. */
   #begin(socket: Socket): void {
     const reader = new HandshakeReader();
-    socket.on("data", (input) => {
+    socket.on("data", (input: Buffer) => {
       if (this.#socket !== socket) return;
       const fault = this.#receipts === null ? this.#readResponse(reader, input) : this.#receipts.take(input);
       if (fault !== null) this.#fault(fault);

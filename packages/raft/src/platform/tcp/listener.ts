@@ -225,7 +225,7 @@ export class TcpListener {
     connection.socket = socket;
     connection.objection = objection;
     if (isClosed(connection)) return void socket.destroy();
-    socket.on("data", (chunk) => this.#arrived(connection, chunk));
+    socket.on("data", (chunk: Buffer) => this.#arrived(connection, chunk));
     socket.resume();
   }
 

@@ -49,7 +49,7 @@ export function sendProbe(
   };
   const exchange = (): void => {
     const reader = new HandshakeReader();
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       const read = decoding(() => {
         const envelope = reader.push(chunk);
         // Throws the reason if the response is a refusal.

@@ -32,7 +32,7 @@ const INDEFINITE_LENGTH = 0x80;
 /** Splits bytes into consecutive elements. Throws a RangeError if one is incomplete. */
 export function decodeAll(bytes: Buffer): readonly Element[] {
   const elements: Element[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const [tag, first] = [bytes.readUInt8(at), bytes.readUInt8(at + 1)];
     if ((tag & LONG_TAG) === LONG_TAG || first === INDEFINITE_LENGTH) throw new RangeError("an element has an unsupported form");
     const lengthBytes = first < 0x80 ? 0 : first & 0x7f;

@@ -153,7 +153,7 @@ function chainOf(
   const own = certificates.find((certificate) => certificate.checkPrivateKey(key));
   if (own === undefined) return [];
   const chain = [own];
-  for (let last = own; ; ) {
+  for (let last = own; ;) {
     const next = certificates.find((certificate) => !chain.includes(certificate) && isIssued(last, certificate));
     if (next === undefined) return chain;
     chain.push(next);

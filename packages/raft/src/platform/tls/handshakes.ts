@@ -52,6 +52,7 @@ export class Handshakes {
 
   #handshake(socket: Socket, accepted: Accepted): void {
     // A socket caches its address on first use. After it has closed, the report of a failure could no longer obtain it.
+    // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect
     void socket.remoteAddress;
     this.#pending.set(socket, accepted);
     socket.once("close", () => this.#take(socket)?.failed(this.#policy.failure(null, socket)));

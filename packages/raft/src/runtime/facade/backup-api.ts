@@ -72,7 +72,9 @@ export function backupApi<Machine extends StateMachine>(
       const options = optionsOf("host.restore", given);
       return await running(options, (run) => backups.restore(run, inside, options.force === true));
     },
-    cancelRestore: async () => void (await running({}, (run) => backups.cancelRestore(run))),
+    cancelRestore: async () => {
+      await running({}, (run) => backups.cancelRestore(run));
+    },
     restoreGroup: async (name, file, given) => {
       readOption("the name", STRING, name);
       const backup = locate("file", file);

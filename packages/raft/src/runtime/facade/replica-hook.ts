@@ -77,7 +77,9 @@ export class ReplicaHook<Machine extends StateMachine> {
     const what = isPresent ? "the hook of onReplica" : "the cleanup of an onReplica hook";
     const call: Promise<void> = (this.#calls.get(name)?.then(run) ?? run())
       .catch((error: unknown) => this.#parts.warn(`${what} failed for group ${JSON.stringify(name)}: ${asError(error).message}`))
-      .then(() => void (this.#calls.get(name) === call && this.#calls.delete(name)));
+      .then(() => {
+        if (this.#calls.get(name) === call) this.#calls.delete(name);
+      });
     this.#calls.set(name, call);
   }
 

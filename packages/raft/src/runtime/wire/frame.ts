@@ -76,7 +76,7 @@ export class FrameDecoder {
    */
   push(chunk: Uint8Array): Uint8Array[] {
     const payloads: Uint8Array[] = [];
-    for (let at = 0; at < chunk.length && this.failure === null; ) {
+    for (let at = 0; at < chunk.length && this.failure === null;) {
       const isHeader = this.#payload === null;
       const wanted = isHeader ? FRAME_HEADER_BYTES : this.#headerView.getUint32(0, true);
       const end = Math.min(chunk.length, at + wanted - this.#length);

@@ -111,7 +111,9 @@ test("the elections after the loss of a host are paced, and a group with a calle
 test("groups without a quorum step down promptly, stop campaigning, and recover when a host returns", () => {
   let campaigns = 0;
   const fleet = new Fleet("abc", 450, {
-    happened: (_host, _group, { type }) => void (type === "electionTimeout" && campaigns++),
+    happened: (_host, _group, { type }) => {
+      if (type === "electionTimeout") campaigns += 1;
+    },
   });
   for (const name of "bc") fleet.kill(name);
   fleet.run(2000);

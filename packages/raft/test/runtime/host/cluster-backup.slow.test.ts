@@ -68,7 +68,9 @@ describe("a backup", () => {
   test("copies a group of many chunks, although a connection breaks", () => {
     class Large extends Ledger {
       override snapshot = () => [...Array.from({ length: 8 }, () => new Uint8Array(300_000)), ...super.snapshot()];
-      override restore = (chunk: Uint8Array) => void (chunk.length < 300_000 && super.restore(chunk));
+      override restore = (chunk: Uint8Array) => {
+        if (chunk.length < 300_000) super.restore(chunk);
+      };
     }
     const world = filled("abcd", ["g"], { ledger: Large });
     const voters = world.votersOf("g");

@@ -90,7 +90,9 @@ test("a creation that times out on a busy host says so, and its group starts lat
   const late: string[] = [];
   // The timeouts are spread, so that some elapse after the group is listed, and before it has started.
   for (const number of upTo(200))
-    host.create(`g${number}`, null, 1 + number / 10, (error) => void (error?.outcome === "executed" && late.push(error.message)));
+    host.create(`g${number}`, null, 1 + number / 10, (error) => {
+      if (error?.outcome === "executed") late.push(error.message);
+    });
   fleet.run(5000);
   expect(late[0]).toMatch(/because it is busy starting \d+ groups/);
   for (const message of late) expect(message).toMatch(/^the group exists, but this host has not finished starting it/);

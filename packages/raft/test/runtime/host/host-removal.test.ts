@@ -200,7 +200,9 @@ test("a removed host logs its removal once, and nothing for the groups that stop
   fleet.run(2000);
   for (const group of ["one", "two"]) fleet.move("a", group, { remove: "d" });
   const lines: string[] = [];
-  logHost(fleet.at("d").host, (level, _fields, message) => void (/warn|error/.test(level) && lines.push(message)));
+  logHost(fleet.at("d").host, (level, _fields, message) => {
+    if (/warn|error/.test(level)) lines.push(message);
+  });
   fleet.result((done) => fleet.at("a").host.changeHosts({ kind: "members", remove: ["d"] }, CHANGE, done));
   fleet.until("its groups have stopped", () => fleet.node("d", "two").hasStopped);
   fleet.run(1000);

@@ -54,7 +54,7 @@ export class LimitedClock extends VirtualClock {
     if (millicores === null) return;
     this.#stepCost += cost;
     let time = this.now();
-    for (let left = cost; left > 0; ) {
+    for (let left = cost; left > 0;) {
       if (this.#balance === 0) time = Math.max(time, this.#periodEnd);
       if (time >= this.#periodEnd) {
         this.#periodEnd += PERIOD * (1 + Math.floor((time - this.#periodEnd) / PERIOD));
@@ -91,7 +91,10 @@ export class LimitedClock extends VirtualClock {
   }
 
   override setTimer(at: Micros, callback: () => void): TimerHandle {
-    const expire = (): void => this.#enqueue("timers", () => void (timer.isCleared || callback()));
+    const expire = (): void =>
+      this.#enqueue("timers", () => {
+        if (!timer.isCleared) callback();
+      });
     const timer: Timer = { isCleared: false, cancel: this.#scheduler.schedule(at - this.#scheduler.now(), expire) };
     return { timer };
   }

@@ -148,7 +148,9 @@ test("news of a peer is delivered in slices, but before a group's next payload o
   const [receiving, proposing] = [fleet.node("a", `g${GROUPS - 1}`), fleet.node("a", `g${GROUPS - 2}`)];
   const seen: string[] = [];
   for (const node of [receiving, proposing])
-    fleet.listen(node, ({ type }) => void (type === "peerDisconnected" && seen.push(`${node.name}: news`)));
+    fleet.listen(node, ({ type }) => {
+      if (type === "peerDisconnected") seen.push(`${node.name}: news`);
+    });
   vi.spyOn(receiving, "received").mockImplementation(() => void seen.push(`${receiving.name}: payload`));
   Object.assign(proposing.running?.driver ?? {}, { afterTurn: () => seen.push(`${proposing.name}: turn`) });
   fleet.listen(host.root, ({ type }) => {

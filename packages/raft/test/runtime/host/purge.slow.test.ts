@@ -195,7 +195,9 @@ describe("purge", () => {
       const node = world.node(name, "g");
       world.values(name, "g");
       for (const value of upTo(16_000)) node.running?.runner.machine.commands.set(-value, 0);
-      world.listen(node, (event) => void (event.type === "snapshotSending" && sent.push(event.lastIncludedIndex)));
+      world.listen(node, (event) => {
+        if (event.type === "snapshotSending") sent.push(event.lastIncludedIndex);
+      });
     }
     world.purge();
     world.restart("c");

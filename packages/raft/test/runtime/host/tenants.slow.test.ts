@@ -15,7 +15,9 @@ function start(names = "abcde", groups = 1, options = {}) {
   const fleet = new Fleet(names, groups, {
     options,
     each: () => release,
-    sent: (_from, payload) => void (payload.ok && payload.kind === "groupsQuery" && seen.surveys++),
+    sent: (_from, payload) => {
+      if (payload.ok && payload.kind === "groupsQuery") seen.surveys += 1;
+    },
     happened(_host, _group, event) {
       if (event.type === "awake") seen.wakes += 1;
       if (event.type === "warning") seen.warnings.push(event.message);

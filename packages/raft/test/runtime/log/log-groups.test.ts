@@ -146,7 +146,7 @@ describe("a stopped group's entries", () => {
     const [group, busy] = [log.forGroup(1, NOTHING), log.forGroup(2, NOTHING)];
     let index = 0;
     const fill = (segments: number): void => {
-      for (const end = index + segments; index < end; ) {
+      for (const end = index + segments; index < end;) {
         index += 1;
         busy.append(batch(index, [large(index)]));
         busy.release({ index, term: 1 });

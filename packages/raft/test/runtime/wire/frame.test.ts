@@ -26,7 +26,7 @@ describe("frames", () => {
       const until = largest === 1 ? 300_000 : stream.length;
       const decoder = new FrameDecoder();
       const found: Uint8Array[] = [];
-      for (let at = 0; at < until; ) {
+      for (let at = 0; at < until;) {
         const end = Math.min(until, at + 1 + (random() % largest));
         found.push(...decoder.push(stream.subarray(at, end)));
         at = end;

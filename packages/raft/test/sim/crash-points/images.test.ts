@@ -17,7 +17,7 @@ const bytes = (length: number, value: number): Uint8Array => new Uint8Array(leng
 /** Runs of equal bytes: "512×1 512×0". */
 function runs(of: Uint8Array): string {
   const found: string[] = [];
-  for (let at = 0; at < of.length; ) {
+  for (let at = 0; at < of.length;) {
     let end = at;
     while (end < of.length && of[end] === of[at]) end += 1;
     found.push(`${end - at}×${of[at]}`);

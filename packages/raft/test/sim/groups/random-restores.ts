@@ -86,12 +86,9 @@ export class RandomRestores {
     if (hasClients && via.opened)
       via.host.create(group, null, 3000, (_error, hosted) => {
         if (hosted?.node.state !== "running") return;
-        submitProposal(
-          hosted.node,
-          commandOf(value),
-          3000,
-          (error) => void (error === null && acknowledged.get(group)?.push(value)),
-        );
+        submitProposal(hosted.node, commandOf(value), 3000, (error) => {
+          if (error === null) acknowledged.get(group)?.push(value);
+        });
       });
     world.run(random.between(1, 4));
   }

@@ -125,7 +125,9 @@ class Deploys {
   };
 
   #failed(call: string, signal: AbortSignal): (error: RaftError) => void {
-    return (error) => void (signal.aborted || this.errors.push({ call, error }));
+    return (error) => {
+      if (!signal.aborted) this.errors.push({ call, error });
+    };
   }
 }
 

@@ -174,7 +174,7 @@ export class MachineRunner<Machine extends StateMachine> {
     if (last === undefined) return true;
     const split = this.#firstAfterSlots(entries);
     if (split > 0) {
-      for (let isDone = this.apply(entries.slice(0, split), applied); !isDone; ) isDone = this.applyNext();
+      for (let isDone = this.apply(entries.slice(0, split), applied); !isDone;) isDone = this.applyNext();
       return this.apply(entries.slice(split), applied);
     }
     if (this.#index !== null) {

@@ -120,7 +120,7 @@ export class StreamParser {
 
   #take(length: number): Uint8Array {
     const bytes = new Uint8Array(length);
-    for (let filled = 0; filled < length; ) {
+    for (let filled = 0; filled < length;) {
       const part = this.#takeUpTo(length - filled);
       if (part.length === 0) break;
       bytes.set(part, filled);
@@ -187,7 +187,7 @@ export class BodyReader {
       const part = first >= SESSIONS_FLAG ? "sessions" : "machine";
       checksum = seedOf(part, checksum);
       const bytes = this.#returnsChunks ? new Uint8Array(length) : EMPTY_BYTES;
-      for (let at = 0; at < length; ) {
+      for (let at = 0; at < length;) {
         const some = yield at - length;
         checksum = crc32c(some, 0, some.length, checksum);
         if (this.#returnsChunks) bytes.set(some, at);

@@ -98,7 +98,7 @@ export class SnapshotWriter implements Writing {
     if (chunks === null) return;
     const { throttle } = this.#work;
     throttle.begin();
-    for (let togetherBytes = 0; ; ) {
+    for (let togetherBytes = 0; ;) {
       const next = guard("snapshot", () => chunks.next());
       if (next.done === true) {
         this.#chunks = null;

@@ -125,6 +125,7 @@ function seriesOf(group: MetricsSource, isReady = group.isReady): [Labels, Sampl
 export function metricsOf(group: MetricsSource): string {
   const text = exposition(METRICS, [seriesOf(group)]);
   // Start the check for the next scrape. Its reads would wake a host's idle groups, so they have it only if the program asks.
+  // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect
   if (group.name === null) void group.readiness;
   return text;
 }

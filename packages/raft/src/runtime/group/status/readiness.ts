@@ -129,7 +129,10 @@ export class Readiness {
     const settle = (error: RaftError | null): void => {
       this.#isReading = false;
       // Other errors can be immediate, so the next tick retries after them.
-      if (error !== null) return void (error.code === "timeout" && !this.#hasEnded && this.#read());
+      if (error !== null) {
+        if (error.code === "timeout" && !this.#hasEnded) this.#read();
+        return;
+      }
       this.#isInDoubt = false;
       this.#readAt = clock.now();
       this.#healthyAt = this.#readAt;

@@ -267,7 +267,7 @@ export class BackupRun {
     const run = this.#run;
     const transfer = this.#host.transfers.open(host, this.#isLocal ? "localBackup" : "backup", group, run);
     const fill: Fill = function* (put) {
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         const reply = yield* transfer.exchange();
         yield* put(reply.data);
         run.advance({ bytes: reply.data.length });

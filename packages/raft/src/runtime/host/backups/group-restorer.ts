@@ -207,7 +207,8 @@ export class GroupRestorer {
     for (const id of voters.toSorted((a, b) => Number(b === own) - Number(a === own))) {
       const transfer = this.#parts.transfers.open(id, "serve", group, run);
       try {
-        return void (yield* transfer.exchange());
+        yield* transfer.exchange();
+        return;
       } catch (error) {
         failure ??= asError(error);
       } finally {

@@ -50,7 +50,7 @@ function* sendBackup<Machine extends StateMachine>(
   if (node === undefined) throw new Error("the group has no replica");
   const source = yield* call<BackupSource>((done) => node.openBackup(root.clock.date?.() ?? "", done, isLocal));
   try {
-    for (let chunk = new ByteWriter(); ; ) {
+    for (let chunk = new ByteWriter(); ;) {
       const bytes = yield* call<Uint8Array | null>((done) => source.next(done));
       if (bytes === null) return chunk.finish();
       chunk.raw(bytes);

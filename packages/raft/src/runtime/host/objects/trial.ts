@@ -17,7 +17,7 @@ export function tryCommand({ options, hostProcess, running }: Root, machine: Sta
     nextUint32: () => hostProcess.random.nextUint32(),
     warn: () => undefined,
   });
-  for (let index = 0; ; ) {
+  for (let index = 0; ;) {
     const batch = leader.begin();
     const entries = [...batch.own].filter((entry) => entry !== null);
     // The first batches only log the initial state.

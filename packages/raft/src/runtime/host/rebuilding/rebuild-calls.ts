@@ -134,7 +134,7 @@ export class RebuildCalls {
     const responses: Responses = {};
     this.#responses.set(requestId, responses);
     try {
-      for (let unblockedAt = root.clock.now(); ; ) {
+      for (let unblockedAt = root.clock.now(); ;) {
         for (const id of hostsOf(root)) if (id !== ownIdOf(root)) sendToHost(root, id, query);
         for (const response of steps.respond(query)) this.received(member, response);
         yield* pause(root);

@@ -8,7 +8,12 @@ const placement = { replicas: 3 };
 test("without the option, hosts send nothing new", () => {
   const kinds = new Set<string>();
   const options = { placement: undefined };
-  const world = new PlacedHosts("abc", "", { options, sent: (_from, payload) => void (payload.ok && kinds.add(payload.kind)) });
+  const world = new PlacedHosts("abc", "", {
+    options,
+    sent: (_from, payload) => {
+      if (payload.ok) kinds.add(payload.kind);
+    },
+  });
   world.populate(1).run(5000);
   expect(kinds).not.toContain("placement");
   expect(world.api("a").status().placement).toBeNull();

@@ -105,7 +105,7 @@ export class PlacedHosts extends Fleet {
 
   /** Waits for newer announcements first. */
   settle(via = "a", limitMs = 200_000): void {
-    for (const end = this.now + limitMs / 1000; ; ) {
+    for (const end = this.now + limitMs / 1000; ;) {
       this.run(1500);
       if (this.status(via).settled) return;
       if (this.now > end) throw new Error(`the groups have not settled: ${JSON.stringify(this.status(via))}`);
