@@ -87,6 +87,18 @@ describe("a backup", () => {
     expect([breaks > 0, world.valuesOf("g")]).toEqual([true, [0]]);
   });
 
+  test("waits only once for a host that does not respond", () => {
+    const world = filled(
+      "abc",
+      Array.from({ length: 48 }, (_, number) => `g${number}`),
+    );
+    const stalled = world.at("c").host.transfers;
+    vi.spyOn(stalled, "received").mockImplementation(() => undefined);
+    const began = world.now;
+    expect(world.end(world.beginBackup("a")).groups).toBe(48);
+    expect(Math.floor((world.now - began) / 30)).toBe(1);
+  });
+
   test("has a group that its host has not heard of yet", () => {
     const world = filled("abc", ["g"]);
     world.kill("c");

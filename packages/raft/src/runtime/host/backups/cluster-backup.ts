@@ -85,6 +85,8 @@ export class BackupRun {
   readonly #saved: SavedGroup[] = [];
   /** The copies from stale replicas, by name. */
   readonly #stale = new Map<string, SavedGroup>();
+  /** The hosts that have failed to send a group. They are asked last, or a stalled one would cost a timeout for every group. */
+  readonly #suspects = new Set<MemberId>();
   /** Only for a local backup: the list at the end of this host's log. */
   #logged: GroupList | null = null;
   /** Why that list may lack groups. */
@@ -230,6 +232,7 @@ export class BackupRun {
         // The directory would fail for every other group too.
         if (error instanceof DiskError) this.#run.cancel(error);
         failure ??= asError(error);
+        this.#suspects.add(host);
         this.#run.check();
       }
     throw failure ?? new Error("none of its replicas is running: start its hosts");
@@ -253,7 +256,8 @@ export class BackupRun {
     const voters = running.filter((host) => latest.voters.includes(host));
     const others = voters.filter((host) => host !== own);
     const first = latest.group % Math.max(1, others.length);
-    return [...others.slice(first), ...others.slice(0, first), ...voters.filter((host) => host === own)];
+    const order = [...others.slice(first), ...others.slice(0, first), ...voters.filter((host) => host === own)];
+    return order.sort((a, b) => Number(this.#suspects.has(a)) - Number(this.#suspects.has(b)));
   }
 
   #membersAmong(replicas: Replicas): readonly string[] | null {
