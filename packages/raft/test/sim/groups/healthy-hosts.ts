@@ -19,7 +19,7 @@ const GAPS_MS = [0, 0.3, 1, 5, 30, 90, 99, 101, 105, 150, 400, 1500];
 interface Link {
   sentAt: number;
   roundAt: number;
-  /** The last entry that was sent, and when the follower acknowledged it, which is infinity until then. */
+  /** The last entry that was sent, and when the follower acknowledged it, or until then, when it must have. */
   lastIndex: number;
   storedAt: number;
   isQuiescent: boolean;
@@ -36,6 +36,7 @@ export class HealthyHosts {
   #isChecking = false;
   #pending = 0;
   #roundTripMs = 0;
+  #syncMs = 0;
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
@@ -85,7 +86,8 @@ export class HealthyHosts {
     }
     if (message.type === "AppendEntries" && message.entries.length > 0) {
       link.lastIndex = message.prevLogIndex + message.entries.length;
-      link.storedAt = Number.POSITIVE_INFINITY;
+      // The entries may have to wait for the syncs of other writes, and of a new segment.
+      link.storedAt = now + this.#roundTripMs + 6 * this.#syncMs;
     }
     if (message.type === "Heartbeat") link.roundAt = now;
     link.sentAt = now;
@@ -102,6 +104,7 @@ export class HealthyHosts {
     if (latency > 0)
       world.network.setWeather({ ...FAIR_WEATHER, links: { bytesPerSecond: [1e8], latency, receiptMicros: 400_000 } });
     for (const { virtualDisk } of world.hosts) virtualDisk.faults.extraSyncMicros = this.#pick([0, 0, 0, 20_000, 250_000]);
+    this.#syncMs = Math.max(...world.hosts.map(({ virtualDisk }) => virtualDisk.faults.extraSyncMicros)) / 1000;
     this.#isChecking = true;
     for (let count = 0; count < patterns && this.#violation === null; count += 1) {
       this.#pattern();
