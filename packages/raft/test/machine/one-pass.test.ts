@@ -199,6 +199,13 @@ test("a getter that encodes something does not corrupt the result that is being 
   expect(encodeResultInPlace(value, 2 ** 20, () => undefined)).toBeNull();
 });
 
+test("getters are called depth first, as in a round trip", () => {
+  let reads = 0;
+  const counted = (object: object): object => Object.defineProperty(object, "read", { enumerable: true, get: () => reads++ });
+  const bytes = encodeResult(defaultCodec, counted({ inner: counted({}) }));
+  expect(textOf(bytes)).toContain('{"inner":{"read":0},"read":1}');
+});
+
 test("a copy shares nothing with the original", () => {
   const value = { leaves: LEAVES.map((create) => create()), map: new Map([[1, {}]]), set: new Set([1]) };
   const copies = objectsIn(checkedMembers(defaultCodec, "object", [["a", value]], () => "state", 0));

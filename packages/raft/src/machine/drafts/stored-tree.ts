@@ -19,7 +19,7 @@ import {
   pathTo,
 } from "../values/values.js";
 import type { Draft, Scope } from "./draft.js";
-import { isView, keysOfView } from "./targets.js";
+import { keysOfView } from "./targets.js";
 
 /** Visiting this many containers takes a few milliseconds. */
 const CONTAINERS_PER_STEP = 4096;
@@ -134,7 +134,6 @@ export function* checkState(
  */
 export class Placements implements Inspector {
   readonly keysOf = keysOfView;
-  readonly isView = isView;
   readonly #scope: Scope;
   /** The members that the function has stored in a container, or the copy with which it has replaced that. */
   #placed: { readonly draft: Draft; readonly members: readonly Member[]; readonly copy?: object }[] | null = null;

@@ -30,10 +30,6 @@ export function draftBehind(value: unknown): object | undefined {
   return draft?.view === value ? draft : undefined;
 }
 
-export function isView(value: object): boolean {
-  return draftBehind(value) !== undefined;
-}
-
 /** Like `keysOf`. Asking a draft is several times faster than asking its proxy. */
 export function keysOfView(value: object): readonly PropertyKey[] {
   return (draftBehind(value) as { properties(): readonly string[] } | undefined)?.properties() ?? keysOf(value);

@@ -5,18 +5,7 @@
  * have the same outcomes and error messages as in every release.
  */
 import { types } from "node:util";
-import {
-  copyTree,
-  hasOnlyElements,
-  isObject,
-  isOwnInLoop,
-  keysOf,
-  kindOf,
-  MAX_DEPTH,
-  type Meter,
-  setOwn,
-  withLength,
-} from "./values.js";
+import { copyTree, hasOnlyElements, isObject, keysOf, kindOf, MAX_DEPTH, type Meter, setOwn, withLength } from "./values.js";
 
 /** Beyond this many values, characters and bytes, the encoding might exceed the maximum length of a string. */
 const MAX_SIZE = 2 ** 23;
@@ -26,7 +15,6 @@ const BYTE_PROPERTIES = ["valueOf", "length", "buffer", "byteOffset", "byteLengt
 /** Takes part in copying the values of a command, which may contain drafts. It can check that they form a tree (drafts/stored-tree.ts). */
 export interface Inspector {
   readonly keysOf: typeof keysOf;
-  isView(object: object): boolean;
   /** Called for each container. */
   see?(container: object, isRecord?: boolean): void;
   /** Called if some containers were copied without being seen. */
@@ -71,10 +59,7 @@ export class Copier {
   #copyUsual(value: object, depth: number): object | null {
     const prototype = Reflect.getPrototypeOf(value);
     if (Array.isArray(value)) return prototype === Array.prototype ? this.#copyArray(value, depth) : null;
-    if (prototype === Object.prototype) {
-      const isOrdinary = this.#inspector?.isView(value) !== true && Object.getOwnPropertySymbols(value).length === 0;
-      return isOrdinary ? this.#copyRecord(value, depth) : this.#fill({}, value, depth);
-    }
+    if (prototype === Object.prototype) return this.#fill({}, value, depth);
     if (prototype === null) return this.#fill(Object.create(null) as object, value, depth);
     if (prototype !== Map.prototype && prototype !== Set.prototype) return this.#copyLeaf(value, prototype);
     this.#inspector?.see?.(value);
@@ -98,20 +83,7 @@ export class Copier {
     return copy;
   }
 
-  /** A spread is several times faster than adding the keys one by one. It makes even `__proto__` an own property. */
-  #copyRecord(object: object, depth: number): object {
-    this.#inspector?.see?.(object, true);
-    const copy: Record<string, unknown> = { ...object };
-    for (const key in copy) {
-      if (!isOwnInLoop(copy, key)) continue;
-      const member = copy[key];
-      this.copy(key, depth);
-      const copied = this.copy(member, depth);
-      if (isObject(copied)) copy[key] = copied;
-    }
-    return copy;
-  }
-
+  /** A spread would be faster, but would call the getters of an object before those of its earlier members. */
   #fill(copy: object, object: object, depth: number): object {
     const keys = (this.#inspector?.keysOf ?? keysOf)(object);
     this.#inspector?.see?.(object, true);

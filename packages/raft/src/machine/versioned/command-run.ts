@@ -9,7 +9,7 @@ import { type Command, MAX_EXPANSION, type TypedCall } from "../../runtime/api/t
 import { AFTER_ITS_CALL, callWithDrafts, type Outcome } from "../drafts/call.js";
 import { copyStored } from "../drafts/plain-copy.js";
 import type { DraftScope } from "../drafts/scope.js";
-import { isView, keysOfView } from "../drafts/targets.js";
+import { keysOfView } from "../drafts/targets.js";
 import type { Change } from "../values/change.js";
 import { defaultCodec } from "../values/codec.js";
 import { NOT_A_COMMAND, RETURNED_PROMISE, Rejection } from "../values/errors.js";
@@ -31,7 +31,7 @@ const REPAIR_NAME = "(repair)";
 /** A larger result of a typed call is logged. */
 const MAX_KEPT_BYTES = 1024;
 const MIN_METERED_BYTES = 4 * 1024 * 1024;
-const WITH_DRAFTS = { keysOf: keysOfView, isView };
+const WITH_DRAFTS = { keysOf: keysOfView };
 
 /** Why a command produced no entry of its own. */
 export type Failure = { readonly message: string; readonly code?: RefusalCode; readonly hasOverrun?: true };
