@@ -11,7 +11,7 @@ import { decodeEffects, encodeEffects } from "../../src/machine/versioned/entrie
 import { PLAIN_SLOT } from "../../src/runtime/api/executor.js";
 import type { TypedCall } from "../../src/runtime/api/typed-call.js";
 import { MachineRunner } from "../../src/runtime/group/machine/machine-runner.js";
-import { createProposal } from "../../src/runtime/group/proposals/proposal.js";
+import { Proposal } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 import { refuseProposal, submitProposal, submitSessionRequest } from "../../src/runtime/group/requests.js";
 import { encodeSessionRequest } from "../../src/runtime/group/session-table/request.js";
@@ -269,7 +269,7 @@ describe("on a node", () => {
   test("a session's request in an entry that fails the base check is not executed, so that it is retried", () => {
     const proposals = new Proposals();
     const errors: unknown[] = [];
-    const proposal = createProposal({
+    const proposal = new Proposal({
       entryType: "session",
       caller: "",
       command: sellIn(1),

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { URGENT_CALLER } from "../../src/runtime/api/node-call-options.js";
 import { Lanes } from "../../src/runtime/group/proposals/lanes.js";
-import { createProposal, type Proposal } from "../../src/runtime/group/proposals/proposal.js";
+import { Proposal } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import type { RaftError } from "../../src/runtime/index.js";
@@ -11,7 +11,7 @@ import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeHarness } from "./node-harness.js";
 
 function proposal(caller: string, bytes = 1, entryType: Proposal["entryType"] = "command"): Proposal {
-  return createProposal({
+  return new Proposal({
     entryType,
     caller,
     command: new Uint8Array(bytes),

@@ -1,7 +1,7 @@
 /** The outcomes of proposals. A node reports a definite outcome only if it can know it. */
 import { expect, test } from "vitest";
 import { URGENT_CALLER } from "../../src/runtime/api/node-call-options.js";
-import { createProposal, KEEP_ALIVE_CALLER, type Proposal } from "../../src/runtime/group/proposals/proposal.js";
+import { KEEP_ALIVE_CALLER, Proposal } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 
 /** A proposal, and the outcomes that its caller received. */
@@ -9,7 +9,7 @@ function proposal(timeout = 1000): { readonly proposal: Proposal; readonly told:
   const told: string[] = [];
   return {
     told,
-    proposal: createProposal({
+    proposal: new Proposal({
       entryType: "command",
       caller: "",
       command: new Uint8Array(10),

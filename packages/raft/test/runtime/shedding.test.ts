@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { URGENT_CALLER } from "../../src/runtime/api/node-call-options.js";
 import { chooseShed, detectOverload } from "../../src/runtime/group/admission/shedding.js";
-import { createProposal, KEEP_ALIVE_CALLER } from "../../src/runtime/group/proposals/proposal.js";
+import { KEEP_ALIVE_CALLER, Proposal } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 import type { RaftError } from "../../src/runtime/index.js";
 
@@ -19,7 +19,7 @@ function queueOf(...groups: Waiting[]) {
   for (const [count, waited, caller = "", timeout = 5] of groups)
     for (let each = 0; each < count; each += 1)
       proposals.add(
-        createProposal({
+        new Proposal({
           entryType: "command",
           caller,
           command: Uint8Array.of(1),
@@ -99,7 +99,7 @@ test("an overload ends with the last pending command", () => {
   const proposals = new Proposals();
   proposals.overload.recordMiss(5e6);
   proposals.add(
-    createProposal({
+    new Proposal({
       entryType: "command",
       caller: "",
       command: Uint8Array.of(1),

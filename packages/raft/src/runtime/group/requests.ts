@@ -30,7 +30,7 @@ import {
   unexplained,
   withoutReplica,
 } from "./outcomes.js";
-import { createProposal, expiryOf, isUrgent, type Moment, type Proposal, type SettleProposal } from "./proposals/proposal.js";
+import { expiryOf, isUrgent, type Moment, Proposal, type SettleProposal } from "./proposals/proposal.js";
 import type { Proposals } from "./proposals/proposals.js";
 import type { LimitedQuery, Read, Reads } from "./reads.js";
 import { sliceLimitOf } from "./shared/time-slices.js";
@@ -115,7 +115,7 @@ export function acceptProposal(
   const copy = command instanceof Uint8Array ? node.proposals.copy(command) : command;
   return add(
     node,
-    createProposal({
+    new Proposal({
       entryType: "command",
       caller,
       command: copy,
@@ -142,7 +142,7 @@ export function submitSessionRequest(
   if (refusal !== null) return settleNow(settle, refusal);
   const proposal = add(
     node,
-    createProposal({ entryType: "session", caller, command: request, since: expiry, timeout: 0, settle, revealsIndex }),
+    new Proposal({ entryType: "session", caller, command: request, since: expiry, timeout: 0, settle, revealsIndex }),
   );
   return (code) => node.proposals.abandon(proposal, code);
 }

@@ -36,7 +36,14 @@ export function isUrgent(caller: string): boolean {
   return caller === URGENT_CALLER || caller === KEEP_ALIVE_CALLER;
 }
 
-export interface Proposal {
+type NewProposal = Pick<Proposal, "caller" | "command" | "entryType" | "settle" | "since" | "timeout"> &
+  Partial<Pick<Proposal, "onlyInTerm" | "revealsIndex" | "waiter">>;
+
+/**
+ * This must not be an object literal. Under load, most proposals are pending during a minor collection, so V8 would allocate all later
+ * ones in the old space (pretenuring). There, a settled proposal keeps its command, promise and result alive until a major collection.
+ */
+export class Proposal {
   readonly entryType: ProposedType;
   /** The caller's name, or "" for all unnamed callers. */
   readonly caller: string;
@@ -50,53 +57,37 @@ export interface Proposal {
   /** If not 0, only this node may append the command, and only as leader of this term. */
   readonly onlyInTerm: Term;
   /** `waiting` for a leader, `forwarded` to the leader with no index yet, or `placed` in the log at (index, term, slot). */
-  state: "waiting" | "forwarded" | "placed" | "settled";
-  index: Index;
-  term: Term;
-  slot: number;
+  state: "waiting" | "forwarded" | "placed" | "settled" = "waiting";
+  index: Index = 0;
+  term: Term = 0;
+  slot = 0;
   /** The sequence number of the call, assigned when the proposal is accepted. */
-  call: number;
+  call = 0;
   /** Its neighbours in the list that it is in. */
-  previous: Proposal | null;
-  next: Proposal | null;
-}
+  previous: Proposal | null = null;
+  next: Proposal | null = null;
 
-type NewProposal = Pick<Proposal, "caller" | "command" | "entryType" | "settle" | "since" | "timeout"> &
-  Partial<Pick<Proposal, "onlyInTerm" | "revealsIndex" | "waiter">>;
-
-/**
- * Thousands of proposals are created per turn, so they all have one shape and use a plain literal. Object spread is ten times
- * slower.
- */
-export function createProposal({
-  entryType,
-  caller,
-  command,
-  since,
-  timeout,
-  settle,
-  waiter = null,
-  onlyInTerm = 0,
-  revealsIndex = true,
-}: NewProposal): Proposal {
-  return {
+  constructor({
     entryType,
     caller,
     command,
-    revealsIndex,
     since,
     timeout,
     settle,
-    waiter,
-    onlyInTerm,
-    state: "waiting",
-    index: 0,
-    term: 0,
-    slot: 0,
-    call: 0,
-    previous: null,
-    next: null,
-  };
+    waiter = null,
+    onlyInTerm = 0,
+    revealsIndex = true,
+  }: NewProposal) {
+    this.entryType = entryType;
+    this.caller = caller;
+    this.command = command;
+    this.revealsIndex = revealsIndex;
+    this.since = since;
+    this.timeout = timeout;
+    this.settle = settle;
+    this.waiter = waiter;
+    this.onlyInTerm = onlyInTerm;
+  }
 }
 
 export function startOf({ since }: Proposal): Micros {
