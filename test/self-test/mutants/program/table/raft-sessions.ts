@@ -85,9 +85,9 @@ export const SESSIONS: readonly Mutant[] = [
     {
       id: "SE31",
       title: "a command that arrives after a later command of its session is treated as already executed",
-      find: "    const now: Executed = { index, term, result: null };",
+      find: "    const now = new Executed(index, term);",
       replace:
-        '    if ([...executed.keys()].some((later) => later > sequence)) return replyStep({ type: "resultNotKept", index });\n    const now: Executed = { index, term, result: null };',
+        '    if ([...executed.keys()].some((later) => later > sequence)) return replyStep({ type: "resultNotKept", index });\n    const now = new Executed(index, term);',
       caughtBy: { file: "runtime/group/sessions/out-of-order" },
     },
   ]),
@@ -139,15 +139,15 @@ export const SESSIONS: readonly Mutant[] = [
     {
       id: "SE18",
       title: "a client treats an attempt with an unknown outcome as not executed",
-      find: 'if (error.outcome !== "not-executed") inDoubt = true;',
-      replace: 'if (error.outcome === "executed") inDoubt = true;',
+      find: 'if (error.outcome !== "not-executed") this.#inDoubt = true;',
+      replace: 'if (error.outcome === "executed") this.#inDoubt = true;',
     },
     {
       id: "SE20",
       title: "a retry gets a new sequence number",
-      find: "    timer.startAt(again, attempt);",
-      replace: `    if (request[0] === 2) request[9] = ((request[9] ?? 0) + 1) & 255;
-    timer.startAt(again, attempt);`,
+      find: "    timer.startAt(again, retry);",
+      replace: `    if (this.#request[0] === 2) this.#request[9] = ((this.#request[9] ?? 0) + 1) & 255;
+    timer.startAt(again, retry);`,
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/sessions/client-session.ts", "runtime/group/sessions/client-session", [

@@ -10,7 +10,7 @@
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
 import { readStamp } from "../../../core/cluster-time.js";
-import type { Index, Micros } from "../../../core/types.js";
+import { EMPTY_BYTES, type Index, type Micros } from "../../../core/types.js";
 import type { PayloadArena } from "../../log/record.js";
 import { byNumber, constant, type Field, struct, u32, u64 } from "../../wire/fields.js";
 
@@ -42,6 +42,22 @@ export type SessionRequest =
   | { readonly kind: "keepAlive"; readonly session: Index }
   | { readonly kind: "close"; readonly session: Index };
 
+/** A leader decodes a whole batch before it runs it, so this is not a literal (see `Proposal`). */
+class DecodedCommand implements SessionCommand {
+  readonly kind = "command";
+  readonly session: Index;
+  readonly sequence: number;
+  readonly lowestWaiting: number;
+  readonly command: Uint8Array;
+
+  constructor(reader: ByteReader) {
+    this.session = reader.u64();
+    this.sequence = reader.u64();
+    this.lowestWaiting = reader.u64();
+    this.command = reader.remaining === 0 ? EMPTY_BYTES : reader.raw(reader.remaining);
+  }
+}
+
 /** These numbers are stored in the log, so they are never reassigned. */
 const NUMBERS = { open: 1, command: 2, keepAlive: 3, close: 4 };
 const KINDS = byNumber(NUMBERS);
@@ -55,13 +71,7 @@ const REQUESTS: { readonly [Kind in SessionRequest["kind"]]: Field<Extract<Sessi
       writer.u64(lowestWaiting);
       writer.raw(command);
     },
-    read: (reader) => ({
-      kind: "command",
-      session: reader.u64(),
-      sequence: reader.u64(),
-      lowestWaiting: reader.u64(),
-      command: reader.raw(reader.remaining),
-    }),
+    read: (reader) => new DecodedCommand(reader),
   },
   keepAlive: struct({ kind: constant("keepAlive"), session: u64 }),
   close: struct({ kind: constant("close"), session: u64 }),

@@ -21,8 +21,7 @@ import { decodeSessionRequest, type SessionCommand, type SessionLimits, type Ses
 export type SessionReply =
   /** The session was opened or kept alive. */
   | { readonly type: "opened"; readonly session: Index; readonly expireAfter: Micros; readonly maxRequests: number }
-  /** The command's result and log position. For a retry, the position is that of the original entry. */
-  | { readonly type: "result"; readonly result: Uint8Array; readonly index: Index; readonly term: Term }
+  | ResultReply
   /** The command was executed earlier, but its result was too large to store. */
   | { readonly type: "resultNotKept"; readonly index: Index }
   /** The sequence number is below the client's `lowestWaiting`, so the table no longer knows whether the command was executed. */
@@ -56,12 +55,31 @@ export interface SessionStep {
  */
 export type Forecast = (request: SessionRequest | null, ledFor: Micros) => SessionSlot["decision"];
 
-/** A command that was executed. */
-interface Executed {
+/** A command that was executed. There is one for each pending proposal, so neither this nor its reply is a literal (see `Proposal`). */
+class Executed {
   readonly index: Index;
   readonly term: Term;
   /** Null until the state machine has returned, or if the result was too large to store. */
-  result: Uint8Array | null;
+  result: Uint8Array | null = null;
+
+  constructor(index: Index, term: Term) {
+    this.index = index;
+    this.term = term;
+  }
+}
+
+/** The command's result and log position. For a retry, the position is that of the original entry. */
+class ResultReply {
+  readonly type = "result";
+  readonly result: Uint8Array;
+  readonly index: Index;
+  readonly term: Term;
+
+  constructor(result: Uint8Array, { index, term }: LogPosition) {
+    this.result = result;
+    this.index = index;
+    this.term = term;
+  }
 }
 
 /** One session. The second pass writes `keptBytes` and the results, the first everything else. */
@@ -243,14 +261,14 @@ export class SessionTable {
       return after(session, freed, () =>
         before.result === null
           ? { type: "resultNotKept", index: before.index }
-          : { type: "result", result: new Uint8Array(before.result), index: before.index, term: before.term },
+          : new ResultReply(new Uint8Array(before.result), before),
       );
     }
     if (sequence < session.lowestWaiting) {
       const forgotten = { type: "forgotten", lowestWaiting: session.lowestWaiting } as const;
       return after(session, freed, () => forgotten);
     }
-    const now: Executed = { index, term, result: null };
+    const now = new Executed(index, term);
     executed.set(sequence, now);
     return {
       command,
@@ -266,7 +284,7 @@ export class SessionTable {
           // its whole buffer alive.
           now.result = new Uint8Array(result);
         }
-        return { type: "result", result, index, term };
+        return new ResultReply(result, now);
       },
     };
   }

@@ -2,88 +2,124 @@
  * Retries a session request until its outcome is known or its deadline passes. A retry returns the original result. Only
  * permanent errors are reported immediately.
  */
+import type { Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import { type GiveUp, notExecuted, unexplained, unknownOutcome } from "../outcomes.js";
-import { KEEP_ALIVE_CALLER, type Moment, type SettleProposal } from "../proposals/proposal.js";
+import { KEEP_ALIVE_CALLER, type Moment, type Proposal, type SettleProposal } from "../proposals/proposal.js";
 import { micros, type RequestTarget, submitSessionRequest } from "../requests.js";
 import { encodeSessionRequest, type SessionRequest } from "../session-table/request.js";
 import type { SessionReply } from "../session-table/table.js";
 
-/**
- * `settle` is called once, with the reply or with an error whose outcome covers all attempts. `inDoubt` means that other attempts
- * have an unknown outcome. Returns a function that abandons and settles the request.
- */
+/** Called once. An error's outcome covers all attempts, and `inDoubt` means that other attempts have an unknown outcome. */
+type SettleRequest = (error: RaftError | null, reply: SessionReply | null, inDoubt: boolean) => void;
+
+/** Returns a function that abandons and settles the request. */
 export function retryUntilKnown(
   node: RequestTarget,
   asked: SessionRequest,
   timeoutMs: number | undefined,
-  settle: (error: RaftError | null, reply: SessionReply | null, inDoubt: boolean) => void,
+  settle: SettleRequest,
   revealsIndex = true,
 ): GiveUp {
-  // Encode the request once and resend the same bytes, so that the session table treats every copy identically.
-  const request = encodeSessionRequest(asked, node.proposals.room);
-  const call = { start: node.clock.now(), timeout: micros(timeoutMs) };
-  const expiresAt = call.start + call.timeout;
-  const caller = callerOf(asked);
-  const { clock, options } = node;
-  const pause = Math.ceil((options.heartbeatIntervalMs * 1000) / 2);
-  // Messages can be lost silently, so each attempt times out after about the length of an election, and later attempts wait
-  // longer. An attempt that is known to be only slow continues instead.
-  let attemptMicros = 2 * options.electionTimeoutMs * 1000;
-  let inDoubt = false;
-  let settled = false;
-  const timer = node.timers.create();
-  let abandon: GiveUp | null = null;
+  const call = new RetriedCall(node, asked, micros(timeoutMs), settle, revealsIndex);
+  call.attempt();
+  return (code) => call.giveUp(code);
+}
 
-  const finish = (error: RaftError | null, reply: SessionReply | null): void => {
-    if (settled) return;
-    settled = true;
-    settle(error !== null && inDoubt ? asUnknown(error) : error, reply, inDoubt);
-  };
+/** A call has one attempt at a time, and serves as that attempt's `Moment`. Like a `Proposal`, it must not be an object literal. */
+class RetriedCall implements Moment {
+  readonly call = this;
+  readonly start: Micros;
+  readonly timeout: Micros;
+  /** The end of the current attempt. */
+  time: Micros = 0;
+  readonly #node: RequestTarget;
+  /** Every attempt sends the same bytes, so that the session table treats all copies identically. */
+  readonly #request: Uint8Array;
+  readonly #caller: string;
+  readonly #revealsIndex: boolean;
+  readonly #settle: SettleRequest;
+  #attemptedAt: Micros = 0;
+  /**
+   * Messages can be lost silently, so each attempt times out after about the length of an election, and later attempts wait longer. An
+   * attempt that is known to be only slow continues instead.
+   */
+  #attemptMicros: Micros;
+  #inDoubt = false;
+  /** Gives up the current attempt, or the pause before the next one. */
+  #abandon: GiveUp | null = null;
 
-  const attempt = (): void => {
-    node.whenStopped.delete(attempt);
-    const startedAt = clock.now();
-    const until: Moment = {
-      time: Math.min(expiresAt, startedAt + attemptMicros),
-      call,
-      extend(proposal) {
-        if (node.running?.driver.dispatcher.mayBeLost(proposal, startedAt) === false)
-          until.time = Math.min(expiresAt, clock.now() + 2 * pause);
-      },
-    };
-    attemptMicros *= 2;
-    let responded = false;
+  constructor(node: RequestTarget, asked: SessionRequest, timeout: Micros, settle: SettleRequest, revealsIndex: boolean) {
+    this.start = node.clock.now();
+    this.timeout = timeout;
+    this.#node = node;
+    this.#request = encodeSessionRequest(asked, node.proposals.room);
+    this.#caller = callerOf(asked);
+    this.#revealsIndex = revealsIndex;
+    this.#settle = settle;
+    this.#attemptMicros = 2 * node.options.electionTimeoutMs * 1000;
+  }
+
+  get #expiresAt(): Micros {
+    return this.start + this.timeout;
+  }
+
+  get #pause(): Micros {
+    return Math.ceil((this.#node.options.heartbeatIntervalMs * 1000) / 2);
+  }
+
+  attempt(now = this.start): void {
+    this.#attemptedAt = now;
+    this.time = Math.min(this.#expiresAt, now + this.#attemptMicros);
+    this.#attemptMicros *= 2;
+    let hasResponded = false;
     const onReply: SettleProposal = (error, _position, reply) => {
-      responded = true;
-      abandon = null;
-      if (error !== null) failed(error);
-      else finish(reply === undefined ? unexplained() : null, reply ?? null);
+      hasResponded = true;
+      this.#abandon = null;
+      if (error !== null) this.#failed(error);
+      else this.#finish(reply === undefined ? unexplained() : null, reply ?? null);
     };
-    const submitted = submitSessionRequest(node, request, until, onReply, caller, revealsIndex);
-    if (!responded) abandon = submitted;
-  };
+    const abandon = submitSessionRequest(this.#node, this.#request, this, onReply, this.#caller, this.#revealsIndex);
+    if (!hasResponded) this.#abandon = abandon;
+  }
 
-  const failed = (error: RaftError): void => {
-    if (settled) return;
-    if (error.outcome !== "not-executed") inDoubt = true;
-    const again = clock.now() + pause;
-    if (!isRetryable(error, inDoubt) || again >= expiresAt) return finish(error, null);
-    timer.startAt(again, attempt);
-    // If the node stops during the pause, the next attempt runs immediately, and reports the error.
-    node.whenStopped.add(attempt);
-  };
+  extend(proposal: Proposal): void {
+    const { running, clock } = this.#node;
+    if (running?.driver.dispatcher.mayBeLost(proposal, this.#attemptedAt) === false)
+      this.time = Math.min(this.#expiresAt, clock.now() + 2 * this.#pause);
+  }
 
-  attempt();
-  return (code) => {
-    if (timer.isPending) {
+  giveUp(code: Parameters<GiveUp>[0]): void {
+    this.#abandon?.(code);
+  }
+
+  #failed(error: RaftError): void {
+    if (error.outcome !== "not-executed") this.#inDoubt = true;
+    const { clock, timers, whenStopped } = this.#node;
+    const again = clock.now() + this.#pause;
+    if (!isRetryable(error, this.#inDoubt) || again >= this.#expiresAt) return this.#finish(error, null);
+    const timer = timers.create();
+    const endPause = (): boolean => {
+      this.#abandon = null;
       timer.cancel();
-      node.whenStopped.delete(attempt);
-      finish(notExecuted(code, "the signal was aborted; the request was not executed"), null);
-    } else {
-      abandon?.(code);
-    }
-  };
+      return whenStopped.delete(retry);
+    };
+    const retry = (): void => {
+      if (endPause()) this.attempt(clock.now());
+    };
+    timer.startAt(again, retry);
+    // If the node stops during the pause, the next attempt runs immediately, and reports the error.
+    whenStopped.add(retry);
+    this.#abandon = (code) => {
+      endPause();
+      this.#finish(notExecuted(code, "the signal was aborted; the request was not executed"), null);
+    };
+  }
+
+  #finish(error: RaftError | null, reply: SessionReply | null): void {
+    const inDoubt = this.#inDoubt;
+    this.#settle(error !== null && inDoubt ? asUnknown(error) : error, reply, inDoubt);
+  }
 }
 
 function callerOf(request: SessionRequest): string {
