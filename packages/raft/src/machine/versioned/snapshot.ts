@@ -84,7 +84,7 @@ export function writeSnapshot(
     state === null ? [record(RECORD.end, new Uint8Array(0))] : stateRecords(codec, state, false),
   ];
   return (function* () {
-    for (const some of records) for (const each of some) yield* cut(each);
+    for (const some of records) for (const each of some) yield* each.length > CHUNK_BYTES ? cut(each) : [each];
   })();
 }
 

@@ -246,7 +246,6 @@ export class ProposalDispatcher {
 /** The positions of the commands whose callers see their index. */
 function revealing(batch: readonly Proposal[]): number[] {
   const positions: number[] = [];
-  for (let position = 0; position < batch.length; position += 1)
-    if (batch[position]?.revealsIndex === true) positions.push(position);
+  for (const [position, { revealsIndex }] of batch.entries()) if (revealsIndex) positions.push(position);
   return positions;
 }

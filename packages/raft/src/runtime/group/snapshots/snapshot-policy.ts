@@ -21,8 +21,8 @@
  *    these *early* snapshots are an exception to rule 2.
  *
  * The limits of rule 1 are `snapshotLogEntries`, `snapshotLogBytes` and `maxSnapshotLogBytes`. A state is large from 16 MiB for
- * rules 1 and 8, and from 8 MiB for rules 6 and 7. Those two rules do not apply if `snapshotLogBytes` is below 16 MiB. The
- * golden scripts in test/runtime/snapshot-policy show each rule.
+ * rules 1 and 8, from 1 MiB for rule 6, and from 8 MiB for rule 7. Rules 6 and 7 do not apply if `snapshotLogBytes` is below 16 MiB.
+ * The golden scripts in test/runtime/snapshot-policy show each rule.
  */
 import type { Entry, Index, Micros } from "../../../core/types.js";
 import type { NodeOptions } from "../../api/options.js";
@@ -38,6 +38,8 @@ const MIGRATION_FACTOR = 4;
 /** If the log outgrows the snapshot's progress by this much, several chunks are written together, up to this many bytes. */
 const BEHIND_BYTES = MEBIBYTE;
 const MAX_TOGETHER_BYTES = 4 * MEBIBYTE;
+/** A smaller snapshot is not throttled. From this size on, writing it without pauses delays commands by tens of milliseconds. */
+const THROTTLED_BYTES = MEBIBYTE;
 /** Voters do not take turns at smaller snapshots. */
 const STAGGERED_BYTES = 8 * MEBIBYTE;
 /** A cautious estimate of how fast a throttled snapshot is written: 8 MB per second. */
@@ -217,7 +219,7 @@ function isDueForBarrier(limits: Limits, { barrier, snapshotIndex, applied, sinc
  */
 function isBehind(limits: Limits, { bytes }: Observation, { expectedBytes, writtenBytes, verifiedBytes }: Writing): boolean {
   const workBytes = 2 * expectedBytes;
-  if (Math.min(workBytes, maxLogGrowth(limits)) < LARGE_BYTES) return true;
+  if (expectedBytes < THROTTLED_BYTES || maxLogGrowth(limits) < LARGE_BYTES) return true;
   return bytes * workBytes > Math.min(writtenBytes + verifiedBytes, workBytes) * maxLogGrowth(limits);
 }
 
