@@ -64,14 +64,17 @@ export function bound<Args extends unknown[], Result>(call: (...args: Args) => R
 
 export const ASYNC_CONTEXTS: AsyncContexts = { detached, capture };
 
-/** Returns a clock whose callbacks neither see nor retain the context of the code that has scheduled them. */
+/**
+ * Returns a clock whose callbacks neither see nor retain the context of the code that has scheduled them. Scheduling runs no callback,
+ * and each callback gets a resource of its own from the runtime, so these calls can share one scope.
+ */
 export function detachedClock(clock: Clock): Clock {
   // The spread gives the engine an object with a fixed layout, which matters for `now`.
   return {
     ...overriding(clock, {}),
     contexts: ASYNC_CONTEXTS,
     now: () => clock.now(),
-    setTimer: (at, callback) => detached(() => clock.setTimer(at, callback)),
-    setImmediate: (callback) => detached(() => clock.setImmediate(callback)),
+    setTimer: (at, callback) => background.runInAsyncScope(() => clock.setTimer(at, callback)),
+    setImmediate: (callback) => background.runInAsyncScope(() => clock.setImmediate(callback)),
   };
 }
