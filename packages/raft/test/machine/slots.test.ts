@@ -145,12 +145,23 @@ describe("a typed call on the leader", () => {
     expect([call.encode(), call.result]).toEqual([shop.prepare("soldOnlyOnce").command, undefined]);
   });
 
-  test("is encoded if leadership moves before it runs", async () => {
-    const { cluster, leader, all } = await open();
+  test("logs its result if it has a session, so that a retry on another member gets it", async () => {
+    const { cluster, leader, follower, all } = await open();
     await using _ = cluster;
-    const call = shop.client(leader).sell(1);
-    leader.stepDown();
-    expect(await all([call])).toEqual([{ count: 1, sold: 1 }]);
+    const [session] = (await all([leader.openSession()])) as [Session];
+    const resume = { id: session.id, nextSequence: session.nextSequence };
+    expect(await all([shop.client(leader, { session }).sell(1)])).toEqual([{ count: 1, sold: 1 }]);
+    const [resumed] = (await all([follower.openSession({ resume })])) as [Session];
+    expect(await all([shop.client(follower, { session: resumed }).sell(1)])).toEqual([{ count: 1, sold: 1 }]);
+  });
+
+  test.each([false, true])("is encoded if leadership moves before it runs (session: %s)", async (hasSession) => {
+    const { cluster, leader, follower, all } = await open();
+    await using _ = cluster;
+    const [session] = hasSession ? await all([leader.openSession()]) : [];
+    const call = shop.client(leader, session === undefined ? {} : { session: session as Session }).sell(1);
+    const { id } = follower.status();
+    expect(await all<unknown>([call, leader.transferLeadership({ to: id })])).toEqual([{ count: 1, sold: 1 }, id]);
     expect(cluster.messages("ProposeRequest").length).toBe(1);
   });
 });

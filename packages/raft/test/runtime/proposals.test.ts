@@ -137,10 +137,9 @@ test("of two commands at one index in different terms, the applied one succeeds 
 
 test("commands that are forwarded together have one entry type, and keep their order", () => {
   const proposals = new Proposals();
-  const given = (["command", "command", "session", "command"] as const).map((entryType) => ({
-    ...proposal().proposal,
-    entryType,
-  }));
+  const given = (["command", "command", "session", "command"] as const).map((entryType) =>
+    Object.assign(proposal().proposal, { entryType }),
+  );
   for (const each of given) proposals.add(each);
   const taken = [1, 2, 3, 4].map(() => proposals.takeWaiting(10, 1000));
   expect(taken).toEqual([[given[0], given[1]], [given[2]], [given[3]], []]);
@@ -192,9 +191,9 @@ test.each([
   ["another caller's command", false, "other"],
 ])("with %s in flight, a caller that uses its whole allowance is light: %s", (_, isLight, caller) => {
   const proposals = new Proposals();
-  proposals.add({ ...proposal().proposal, caller });
+  proposals.add(Object.assign(proposal().proposal, { caller }));
   proposals.placed(proposals.takeWaiting(1, 1000), 7, 2);
   // A quarter of the limit is shared between this caller and the unnamed one.
-  for (let count = 0; count < 10; count += 1) proposals.add({ ...proposal().proposal, caller: "small" });
+  for (let count = 0; count < 10; count += 1) proposals.add(Object.assign(proposal().proposal, { caller: "small" }));
   expect(proposals.fairness.hasLight(80)).toBe(isLight);
 });

@@ -8,7 +8,7 @@
  */
 import { ByteWriter, DecodeError } from "../../core/bytes.js";
 import type { Slot } from "../../runtime/api/executor.js";
-import { bytesOfSlot, countSlots, SLOTS_HEADER_BYTES, type SlotOutcome, Slots, writeSlots } from "../../runtime/api/slots.js";
+import { bytesOfSlot, countSlots, SLOTS_HEADER_BYTES, SlotOutcome, Slots, writeSlots } from "../../runtime/api/slots.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
 import { BinaryReader, BinaryWriter } from "../values/binary.js";
 import { type Change, NONE } from "../values/change.js";
@@ -71,7 +71,7 @@ export class BatchEncoder {
   /** Returns false, and adds nothing, if the entry might then exceed `maxBytes`. */
   add({ name, result, changes, steps }: CommandEffects, encoded: Uint8Array | null, slot: Slot, maxBytes: number): boolean {
     const writer = this.#writer;
-    const outcome = { session: slot.session, result };
+    const outcome = new SlotOutcome(slot.session, result);
     const slotBytes = bytesOfSlot(outcome);
     const form = changes.length === 0 ? 0 : encoded === null ? BINARY_CHANGES : ENCODED_CHANGES;
     writer.mark();

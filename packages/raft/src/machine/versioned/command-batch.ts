@@ -178,7 +178,8 @@ export class CommandBatch {
 
   /** `before` are the effects that remain even if the command is rejected. */
   #run(command: Command, before: readonly Step[], slot: Slot): Failure | null {
-    const ran = this.#runner.run(command, before);
+    // A retry gets its result from the session table, on any member.
+    const ran = this.#runner.run(command, before, slot.session !== null);
     return "message" in ran ? ran : this.#log(ran, slot);
   }
 

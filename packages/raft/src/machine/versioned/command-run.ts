@@ -42,6 +42,7 @@ interface Work {
   readonly name: string;
   readonly handler: Handler;
   readonly args: () => unknown[];
+  /** The call that keeps a small result, which then stays out of the log. */
   readonly call: TypedCall | null;
 }
 
@@ -83,15 +84,15 @@ export class CommandRunner {
     this.mayMove = pipeline.entryFormat >= 2;
   }
 
-  /** `before` are the effects that remain even if the command is rejected. */
-  run(command: Command, before: readonly Step[]): Ran | Failure {
-    const work = this.#workOf(command);
+  /** `before` are the effects that remain even if the command is rejected. With `logsResult`, a typed call does not keep its result. */
+  run(command: Command, before: readonly Step[], logsResult = false): Ran | Failure {
+    const work = this.#workOf(command, logsResult);
     if ("message" in work) return work;
     this.#pipeline.catchUp();
     return this.#call(work, before);
   }
 
-  #workOf(command: Command): Work | Failure {
+  #workOf(command: Command, logsResult = false): Work | Failure {
     const { codec, commands, repairs } = this.#applied.definition;
     if (!(command instanceof Uint8Array)) {
       const { name } = command;
@@ -99,7 +100,7 @@ export class CommandRunner {
       if (handler === undefined || codec !== defaultCodec) return this.#workOf(command.encode());
       // A command may change its arguments, and then be called again.
       const args = () => command.args.map((each) => copyStored(codec, each));
-      return { title: `the command ${name}`, name, handler, args, call: command };
+      return { title: `the command ${name}`, name, handler, args, call: logsResult ? null : command };
     }
     const split = splitCommand(command);
     if (split === null) {

@@ -55,7 +55,8 @@ export class Pipeline {
   stage(changes: readonly Change[], steps: readonly Step[]): void {
     this.catchUp();
     this.#isOpen = true;
-    for (const change of changes) this.pending.stage(this.#applied.tree.draftBase, change);
+    const root = this.#applied.tree.draftBase;
+    for (const change of changes) this.pending.stage(root, change);
     if (steps.length > 0) this.staged.record(steps, this.link.stamp);
   }
 

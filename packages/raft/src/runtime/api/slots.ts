@@ -23,9 +23,15 @@ export interface SessionSlot {
   readonly decision: (typeof DECISIONS)[number];
 }
 
-export interface SlotOutcome {
+/** A leader keeps these until it closes the entry, so they are not literals (see `Proposal`). */
+export class SlotOutcome {
   readonly session: SessionSlot | null;
   readonly result: Uint8Array;
+
+  constructor(session: SessionSlot | null, result: Uint8Array) {
+    this.session = session;
+    this.result = result;
+  }
 }
 
 export const MAX_SLOTS = 256;

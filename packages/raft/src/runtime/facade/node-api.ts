@@ -26,7 +26,7 @@ import type {
 import { optionsOf } from "../api/node-call-options.js";
 import type { PurgeResult } from "../api/purge.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { bytesOf, type Command, withCalls } from "../api/typed-call.js";
+import { type Command, withCalls } from "../api/typed-call.js";
 import type { Group } from "../group/group.js";
 import type { BackupSource } from "../group/online-backup.js";
 import { NO_REPLICA, unexplained } from "../group/outcomes.js";
@@ -272,7 +272,7 @@ function sessionApi<Machine extends StateMachine>(node: Group, session: ClientSe
       session[method](timeoutMs, (error) => settle(error, error === null ? true : null)),
     );
   };
-  const propose = (command: Uint8Array, { timeoutMs, signal }: ProposeOptions, revealsIndex: boolean): Promise<ProposeResult> =>
+  const propose = (command: Command, { timeoutMs, signal }: ProposeOptions, revealsIndex: boolean): Promise<ProposeResult> =>
     promised(node, signal, (settle) => session.propose(command, timeoutMs, settle, revealsIndex));
   return {
     id: session.id,
@@ -283,7 +283,7 @@ function sessionApi<Machine extends StateMachine>(node: Group, session: ClientSe
     },
     propose: withCalls<ProposeOptions>(
       rejecting((command, options) => propose(command, optionsOf("a session's call", options), true)),
-      (command, options) => propose(bytesOf(command), options, false),
+      (command, options) => propose(asProposed(node, command), options, false),
       node.clock,
     ),
     keepAlive: (options) => request("keepAlive", options),

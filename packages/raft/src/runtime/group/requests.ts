@@ -132,7 +132,7 @@ export function acceptProposal(
 /** Submits a session request. The session has already checked its size and deadline. */
 export function submitSessionRequest(
   node: RequestTarget,
-  request: Uint8Array,
+  request: Command,
   expiry: Moment,
   settle: SettleProposal,
   caller: string,

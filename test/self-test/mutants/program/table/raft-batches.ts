@@ -47,8 +47,8 @@ export const BATCHES: readonly Mutant[] = [
     {
       id: "BT07",
       title: "a leader runs a session's retried command again",
-      find: '&& decision === "run" ? request.command',
-      replace: '&& decision !== "expired" ? request.command',
+      find: '&& decision === "run" ? commandIn(request)',
+      replace: '&& decision !== "expired" ? commandIn(request)',
     },
     {
       id: "BT08",
@@ -172,6 +172,14 @@ export const BATCHES: readonly Mutant[] = [
       title: "a forwarded call returns the result of a run that was never appended",
       find: "this.result = undefined;",
       replace: "void this.result;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "machine/slots", [
+    {
+      id: "BT33",
+      title: "a session stores no result for a typed call on the leader",
+      find: "before, slot.session !== null)",
+      replace: "before, false)",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/leader-keys.ts", "machine/keys", [

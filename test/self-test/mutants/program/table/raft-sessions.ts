@@ -146,7 +146,7 @@ export const SESSIONS: readonly Mutant[] = [
       id: "SE20",
       title: "a retry gets a new sequence number",
       find: "    timer.startAt(again, retry);",
-      replace: `    if (this.#request[0] === 2) this.#request[9] = ((this.#request[9] ?? 0) + 1) & 255;
+      replace: `    if (this.#request instanceof Uint8Array && this.#request[0] === 2) this.#request[9] = ((this.#request[9] ?? 0) + 1) & 255;
     timer.startAt(again, retry);`,
     },
   ]),

@@ -4,8 +4,15 @@ import type { ProposeOutcome } from "../../../core/replication/log-append.js";
 import { EMPTY_BYTES, type Index, type MemberId, type ProposedType } from "../../../core/types.js";
 import type { Batch } from "../../api/executor.js";
 import type { SessionSlot } from "../../api/slots.js";
-import type { Command } from "../../api/typed-call.js";
-import { decodeSessionRequest, encodeSessionRequest, type SessionRequest, withoutCommand } from "../session-table/request.js";
+import { bytesOf, type Command } from "../../api/typed-call.js";
+import {
+  decodeSessionRequest,
+  encodeSessionRequest,
+  SessionCall,
+  type SessionCommand,
+  type SessionRequest,
+  withoutCommand,
+} from "../session-table/request.js";
 
 /** Commands of one type from one member. They are appended consecutively, or not at all. */
 export interface Request {
@@ -41,7 +48,7 @@ export class JobList {
     this.#request = request;
     this.#batch = batch;
     this.#apart = apart.length === 0 ? null : new Set(apart);
-    this.#sessions = entryType === "session" ? commands.map((bytes) => decodeSessionRequest(bytes as Uint8Array)) : null;
+    this.#sessions = entryType === "session" ? commands.map(requestIn) : null;
   }
 
   /** Whether a request belongs to a session whose ID is in this range. */
@@ -60,7 +67,7 @@ export class JobList {
     const revealsIndex = this.#apart?.has(position) === true;
     if (command !== undefined && this.#sessions === null) batch.add(command, { origin, revealsIndex, session: null });
     else if (command !== undefined)
-      this.#runInSession(command as Uint8Array, this.#sessions?.[position] ?? null, revealsIndex, decide);
+      this.#runInSession(command as Uint8Array | SessionCall, this.#sessions?.[position] ?? null, revealsIndex, decide);
     if (this.#position < commands.length) return null;
     if (!batch.hasSlots)
       return { type: this.#request.entryType, entries: this.#sessions === null ? batch.take().entries : this.#sessionEntries };
@@ -71,18 +78,28 @@ export class JobList {
   }
 
   /** A retry must not run again. It is still logged, because the session table responds to it with the first result. */
-  #runInSession(bytes: Uint8Array, request: SessionRequest | null, revealsIndex: boolean, decide: Decide): void {
+  #runInSession(proposed: Uint8Array | SessionCall, request: SessionRequest | null, revealsIndex: boolean, decide: Decide): void {
     const batch = this.#batch;
     const origin = this.#request.from;
     const { ledFor, decision } = decide(request);
-    const command = request?.kind === "command" && decision === "run" ? request.command : null;
+    const command = request?.kind === "command" && decision === "run" ? commandIn(request) : null;
     if (batch.hasSlots) {
-      const session = { ledFor, request: withoutCommand(bytes, request), decision };
+      const session = { ledFor, request: withoutCommand(proposed, request), decision };
       // The index of an entry is the ID of the session that it opens.
       return batch.add(command, { origin, revealsIndex: revealsIndex || request?.kind === "open", session });
     }
-    if (command !== null) batch.add(command, { origin, revealsIndex, session: null });
+    if (command !== null) batch.add(bytesOf(command), { origin, revealsIndex, session: null });
     const [entry = EMPTY_BYTES] = batch.take().entries;
-    this.#sessionEntries.push(request?.kind === "command" ? encodeSessionRequest({ ...request, command: entry }) : bytes);
+    this.#sessionEntries.push(
+      request?.kind === "command" ? encodeSessionRequest({ ...request, command: entry }) : bytesOf(proposed),
+    );
   }
+}
+
+function requestIn(proposed: Command): SessionRequest | null {
+  return proposed instanceof SessionCall ? proposed : decodeSessionRequest(proposed as Uint8Array);
+}
+
+function commandIn(request: SessionCommand): Command {
+  return request instanceof SessionCall ? request.call : request.command;
 }

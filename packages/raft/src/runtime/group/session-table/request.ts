@@ -11,6 +11,7 @@
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
 import { readStamp } from "../../../core/cluster-time.js";
 import { EMPTY_BYTES, type Index, type Micros } from "../../../core/types.js";
+import { TypedCall } from "../../api/typed-call.js";
 import type { PayloadArena } from "../../log/record.js";
 import { byNumber, constant, type Field, struct, u32, u64 } from "../../wire/fields.js";
 
@@ -58,6 +59,29 @@ class DecodedCommand implements SessionCommand {
   }
 }
 
+/** The command of a session on the leader, which runs the call without encoding it. Its `command` is empty, as in a slot. */
+export class SessionCall extends TypedCall implements SessionCommand {
+  readonly kind = "command";
+  readonly session: Index;
+  readonly sequence: number;
+  readonly lowestWaiting: number;
+  readonly command = EMPTY_BYTES;
+  readonly call: TypedCall;
+
+  constructor(session: Index, sequence: number, lowestWaiting: number, call: TypedCall) {
+    super(call.name, call.args, COMMAND_HEADER_BYTES + call.length);
+    this.session = session;
+    this.sequence = sequence;
+    this.lowestWaiting = lowestWaiting;
+    this.call = call;
+  }
+
+  encode(): Uint8Array {
+    const { kind, session, sequence, lowestWaiting } = this;
+    return encodeSessionRequest({ kind, session, sequence, lowestWaiting, command: this.call.encode() });
+  }
+}
+
 /** These numbers are stored in the log, so they are never reassigned. */
 const NUMBERS = { open: 1, command: 2, keepAlive: 3, close: 4 };
 const KINDS = byNumber(NUMBERS);
@@ -87,8 +111,9 @@ export function encodeSessionRequest(request: SessionRequest, space?: PayloadAre
 }
 
 /** The request as a slot of a batch entry stores it. A malformed one becomes empty. */
-export function withoutCommand(bytes: Uint8Array, request: SessionRequest | null): Uint8Array {
-  return bytes.subarray(0, request === null ? 0 : COMMAND_HEADER_BYTES);
+export function withoutCommand(proposed: Uint8Array | SessionCall, request: SessionRequest | null): Uint8Array {
+  if (proposed instanceof SessionCall) return encodeSessionRequest(proposed);
+  return proposed.subarray(0, request === null ? 0 : COMMAND_HEADER_BYTES);
 }
 
 /** Returns null for a malformed request. The command is a view into `bytes`. */

@@ -8,12 +8,13 @@ import { RaftError } from "../../api/errors.js";
 import { invalid } from "../../api/given-options.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
+import type { Command } from "../../api/typed-call.js";
 import type { Timer } from "../../timers.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../outcomes.js";
 import { type RequestTarget, recordRefusal, refuseSize } from "../requests.js";
-import type { SessionRequest } from "../session-table/request.js";
+import { SessionCall, type SessionRequest } from "../session-table/request.js";
 import type { SessionReply } from "../session-table/table.js";
-import { asUnknown, retryUntilKnown } from "./retry-until-known.js";
+import { asUnknown, callerOfSession, retryUntilKnown } from "./retry-until-known.js";
 
 const DEFAULT_EXPIRE_AFTER_MS = 60_000;
 
@@ -49,6 +50,8 @@ export class ClientSession<Machine extends StateMachine> {
   readonly expireAfter: Micros;
   readonly maxRequests: number;
   readonly #node: RequestTarget<Machine>;
+  /** The lane of its commands. Creating the name for each would make every lookup hash it again. */
+  readonly #caller: string;
   #nextSequence: number;
   /**
    * Sequence numbers below this one may have been used by a previous client, which did not learn the outcome of its last
@@ -72,6 +75,7 @@ export class ClientSession<Machine extends StateMachine> {
   ) {
     this.#node = node;
     this.id = session;
+    this.#caller = callerOfSession(session);
     this.expireAfter = expireAfter;
     this.maxRequests = maxRequests;
     this.#nextSequence = resumedAt ?? 1;
@@ -86,7 +90,7 @@ export class ClientSession<Machine extends StateMachine> {
   }
 
   /** Returns a function that abandons the request, or null if it was refused synchronously. */
-  propose(command: Uint8Array, timeoutMs: number | undefined, settle: Settle<ProposeResult>, revealsIndex = true): GiveUp | null {
+  propose(command: Command, timeoutMs: number | undefined, settle: Settle<ProposeResult>, revealsIndex = true): GiveUp | null {
     const sequence = this.#nextSequence;
     const [lowestWaiting = sequence] = this.#waiting;
     const refusal =
@@ -106,7 +110,10 @@ export class ClientSession<Machine extends StateMachine> {
     this.#nextSequence += 1;
     this.#waiting.add(sequence);
     let asked = false;
-    const request = { kind: "command", session: this.id, sequence, lowestWaiting, command } as const;
+    const request =
+      command instanceof Uint8Array
+        ? ({ kind: "command", session: this.id, sequence, lowestWaiting, command } as const)
+        : new SessionCall(this.id, sequence, lowestWaiting, command);
     const giveUp = this.#request(
       request,
       timeoutMs,
@@ -162,7 +169,7 @@ export class ClientSession<Machine extends StateMachine> {
         const failure = error ?? (reply === null || isSuccess(reply) ? null : errorOf(reply, this.id, inDoubt));
         settle(failure, reply);
       },
-      revealsIndex,
+      request.kind === "command" ? { revealsIndex, caller: this.#caller } : { revealsIndex },
     );
   }
 

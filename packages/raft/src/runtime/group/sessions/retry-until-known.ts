@@ -2,16 +2,19 @@
  * Retries a session request until its outcome is known or its deadline passes. A retry returns the original result. Only
  * permanent errors are reported immediately.
  */
-import type { Micros } from "../../../core/types.js";
+import type { Index, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
+import type { Command } from "../../api/typed-call.js";
 import { type GiveUp, notExecuted, unexplained, unknownOutcome } from "../outcomes.js";
 import { KEEP_ALIVE_CALLER, type Moment, type Proposal, type SettleProposal } from "../proposals/proposal.js";
 import { micros, type RequestTarget, submitSessionRequest } from "../requests.js";
-import { encodeSessionRequest, type SessionRequest } from "../session-table/request.js";
+import { encodeSessionRequest, SessionCall, type SessionRequest } from "../session-table/request.js";
 import type { SessionReply } from "../session-table/table.js";
 
 /** Called once. An error's outcome covers all attempts, and `inDoubt` means that other attempts have an unknown outcome. */
 type SettleRequest = (error: RaftError | null, reply: SessionReply | null, inDoubt: boolean) => void;
+
+type Submission = Pick<Proposal, "caller" | "revealsIndex">;
 
 /** Returns a function that abandons and settles the request. */
 export function retryUntilKnown(
@@ -19,9 +22,9 @@ export function retryUntilKnown(
   asked: SessionRequest,
   timeoutMs: number | undefined,
   settle: SettleRequest,
-  revealsIndex = true,
+  { revealsIndex = true, caller = callerOf(asked) }: Partial<Submission> = {},
 ): GiveUp {
-  const call = new RetriedCall(node, asked, micros(timeoutMs), settle, revealsIndex);
+  const call = new RetriedCall(node, asked, micros(timeoutMs), settle, { revealsIndex, caller });
   call.attempt();
   return (code) => call.giveUp(code);
 }
@@ -34,8 +37,8 @@ class RetriedCall implements Moment {
   /** The end of the current attempt. */
   time: Micros = 0;
   readonly #node: RequestTarget;
-  /** Every attempt sends the same bytes, so that the session table treats all copies identically. */
-  readonly #request: Uint8Array;
+  /** Every attempt sends the same request, so that the session table treats all copies identically. */
+  readonly #request: Command;
   readonly #caller: string;
   readonly #revealsIndex: boolean;
   readonly #settle: SettleRequest;
@@ -49,12 +52,18 @@ class RetriedCall implements Moment {
   /** Gives up the current attempt, or the pause before the next one. */
   #abandon: GiveUp | null = null;
 
-  constructor(node: RequestTarget, asked: SessionRequest, timeout: Micros, settle: SettleRequest, revealsIndex: boolean) {
+  constructor(
+    node: RequestTarget,
+    asked: SessionRequest,
+    timeout: Micros,
+    settle: SettleRequest,
+    { revealsIndex, caller }: Submission,
+  ) {
     this.start = node.clock.now();
     this.timeout = timeout;
     this.#node = node;
-    this.#request = encodeSessionRequest(asked, node.proposals.room);
-    this.#caller = callerOf(asked);
+    this.#request = asked instanceof SessionCall ? asked : encodeSessionRequest(asked, node.proposals.room);
+    this.#caller = caller;
     this.#revealsIndex = revealsIndex;
     this.#settle = settle;
     this.#attemptMicros = 2 * node.options.electionTimeoutMs * 1000;
@@ -124,7 +133,11 @@ class RetriedCall implements Moment {
 
 function callerOf(request: SessionRequest): string {
   if (request.kind === "keepAlive") return KEEP_ALIVE_CALLER;
-  return request.kind === "open" ? "new sessions" : `session ${request.session}`;
+  return request.kind === "open" ? "new sessions" : callerOfSession(request.session);
+}
+
+export function callerOfSession(id: Index): string {
+  return `session ${id}`;
 }
 
 function isRetryable({ code, reason }: RaftError, inDoubt: boolean): boolean {
