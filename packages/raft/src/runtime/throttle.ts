@@ -36,7 +36,9 @@ export class Throttle {
     const now = this.#clock.now();
     this.#workedMicros += now - this.#startedAt;
     this.#startedAt = now;
-    if (this.#workedMicros < MIN_MICROS || this.#isUrgent()) return next();
+    // Urgent work earns no pause, or the next pause would be as long as all backups since the previous one, times the factor.
+    if (this.#isUrgent()) this.#workedMicros = 0;
+    if (this.#workedMicros < MIN_MICROS) return next();
     const resume = (): void => {
       this.#wake = null;
       this.#workedMicros = 0;

@@ -5,6 +5,7 @@
  *        state=32                         it has a snapshot of this size
  *        rank=1 voters=3                  its position among the voters; a learner has rank=-1
  *        on-disk                          its state machine is on disk
+ *        on-host                          it is a group of a host
  *   apply 150, apply 10 1                 applies this many entries, which are empty or have this size each
  *   barrier                               applies an entry that sets the log barrier
  *   write 4                               writes chunks of this size, as many as the policy allows without yielding
@@ -67,6 +68,7 @@ class Node {
     this.#share = this.#rank / number("voters", 3);
     this.#observation = {
       isOnDisk: named.has("on-disk"),
+      isOnHost: named.has("on-host"),
       logStart: 0,
       applied: 0,
       barrier: 0,

@@ -57,6 +57,18 @@ test("urgent work is not throttled", () => {
   expect([chunks, clock.timer]).toEqual([1, null]);
 });
 
+test("urgent work does not lengthen a later pause", () => {
+  const clock = handClock();
+  let isUrgent = true;
+  const throttle = new Throttle(clock, 3, () => isUrgent);
+  clock.time = 50_000;
+  throttle.rest(() => undefined);
+  isUrgent = false;
+  clock.time = 52_000;
+  throttle.rest(() => undefined);
+  expect(clock.timer?.at).toBe(52_000 + 3 * 2000);
+});
+
 test("a pause ends when the work becomes urgent, and leaves no timer that would keep the process alive", () => {
   const clock = handClock();
   const throttle = new Throttle(clock, 3, () => false);

@@ -43,7 +43,10 @@ export const emptyContextReady = new Promise<void>((resolve) => {
   inner.port2.postMessage(null);
 });
 
-/** Each call gets a scope of its own. Before Node.js 24, `enterWith` stores its value on the resource, where all later calls would see it. */
+/**
+ * Each call gets a scope of its own. With `--no-async-context-frame`, as before Node.js 24, `enterWith` stores its value on the resource,
+ * where all later calls would see it.
+ */
 export function detached<Result>(body: () => Result): Result {
   return background.runInAsyncScope(createScope).runInAsyncScope(body);
 }

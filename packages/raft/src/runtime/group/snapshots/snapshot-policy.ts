@@ -21,8 +21,8 @@
  *    these *early* snapshots are an exception to rule 2.
  *
  * The limits of rule 1 are `snapshotLogEntries`, `snapshotLogBytes` and `maxSnapshotLogBytes`. A state is large from 16 MiB for
- * rules 1 and 8, from 1 MiB for rule 6, and from 8 MiB for rule 7. Rules 6 and 7 do not apply if `snapshotLogBytes` is below 16 MiB.
- * The golden scripts in test/runtime/snapshot-policy show each rule.
+ * rules 1 and 8, and from 8 MiB for rules 6 and 7. Outside a host, rule 6 applies from 1 MiB. Rules 6 and 7 do not apply if
+ * `snapshotLogBytes` is below 16 MiB. The golden scripts in test/runtime/snapshot-policy show each rule.
  */
 import type { Entry, Index, Micros } from "../../../core/types.js";
 import type { NodeOptions } from "../../api/options.js";
@@ -38,8 +38,12 @@ const MIGRATION_FACTOR = 4;
 /** If the log outgrows the snapshot's progress by this much, several chunks are written together, up to this many bytes. */
 const BEHIND_BYTES = MEBIBYTE;
 const MAX_TOGETHER_BYTES = 4 * MEBIBYTE;
-/** A smaller snapshot is not throttled. From this size on, writing it without pauses delays commands by tens of milliseconds. */
+/**
+ * A snapshot with a smaller expected size is not throttled. Writing even a few megabytes without pauses delays commands by tens of
+ * milliseconds. A host accepts that, because its groups wait for each other's snapshots to keep their shared log within its budget.
+ */
 const THROTTLED_BYTES = MEBIBYTE;
+const THROTTLED_ON_HOST_BYTES = 8 * MEBIBYTE;
 /** Voters do not take turns at smaller snapshots. */
 const STAGGERED_BYTES = 8 * MEBIBYTE;
 /** A cautious estimate of how fast a throttled snapshot is written: 8 MB per second. */
@@ -75,6 +79,7 @@ export interface Writing {
 
 export interface Observation {
   readonly isOnDisk: boolean;
+  readonly isOnHost: boolean;
   readonly logStart: Index;
   readonly applied: Index;
   /** 0 if there is none, as for every on-disk state machine. */
@@ -217,9 +222,13 @@ function isDueForBarrier(limits: Limits, { barrier, snapshotIndex, applied, sinc
  * A snapshot should finish before the log grows by its limit, because the captured state stays in memory alongside all new data
  * until then. A node with a small limit has no memory to spare for throttling.
  */
-function isBehind(limits: Limits, { bytes }: Observation, { expectedBytes, writtenBytes, verifiedBytes }: Writing): boolean {
+function isBehind(
+  limits: Limits,
+  { bytes, isOnHost }: Observation,
+  { expectedBytes, writtenBytes, verifiedBytes }: Writing,
+): boolean {
   const workBytes = 2 * expectedBytes;
-  if (expectedBytes < THROTTLED_BYTES || maxLogGrowth(limits) < LARGE_BYTES) return true;
+  if (expectedBytes < (isOnHost ? THROTTLED_ON_HOST_BYTES : THROTTLED_BYTES) || maxLogGrowth(limits) < LARGE_BYTES) return true;
   return bytes * workBytes > Math.min(writtenBytes + verifiedBytes, workBytes) * maxLogGrowth(limits);
 }
 
