@@ -36,7 +36,7 @@ export class Throttle {
     const now = this.#clock.now();
     this.#workedMicros += now - this.#startedAt;
     this.#startedAt = now;
-    // Urgent work earns no pause, or the next pause would be as long as all backups since the previous one, times the factor.
+    // Urgent work does not count toward the next pause, which would otherwise grow with all the unthrottled work before it.
     if (this.#isUrgent()) this.#workedMicros = 0;
     if (this.#workedMicros < MIN_MICROS) return next();
     const resume = (): void => {

@@ -6,8 +6,9 @@ import {
   openSnapshots,
   type SnapshotReceiving,
 } from "../../../src/runtime/group/snapshots/snapshot-store.js";
-import { DiskError } from "../../../src/runtime/ports.js";
-import { runTask } from "../../../src/runtime/task.js";
+import { type Clock, DiskError } from "../../../src/runtime/ports.js";
+import { OneByOne, perform, runTask } from "../../../src/runtime/task.js";
+import { Throttle } from "../../../src/runtime/throttle.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { runSync } from "../../sim/crash-points/run-sync.js";
 import { BytesDisk } from "./bytes-disk.js";
@@ -22,10 +23,10 @@ function metadata(lastIncludedIndex: number, lastIncludedTerm = 1): SnapshotMeta
 }
 
 /** The in-memory disk is synchronous, so every callback has run when a call returns. */
-function openedAt(disk: BytesDisk): FoundSnapshots {
+function openedAt(disk: BytesDisk, copying?: OneByOne): FoundSnapshots {
   const got: { found?: FoundSnapshots; error?: Error } = {};
   runTask(
-    () => openSnapshots(disk, OWNER),
+    () => openSnapshots(disk, OWNER, undefined, copying),
     (error, result) => {
       if (error !== null) got.error = error;
       if (result !== null) got.found = result;
@@ -407,4 +408,23 @@ test("the marker of an on-disk state machine follows the kind of the latest star
     return disk.files.has("snapshots/on-disk");
   });
   expect(markers).toEqual([true, true, false]);
+});
+
+test("a throttled copy does not pause for the time that it waited for another group's copy", () => {
+  const [disk, copying] = [new BytesDisk(), new OneByOne()];
+  take(disk, [5]);
+  const endsOfOtherCopies: ((error: null) => void)[] = [];
+  copying.run(
+    () => perform((done) => void endsOfOtherCopies.push(done)),
+    () => undefined,
+  );
+  let now = 0;
+  const pauses: number[] = [];
+  const clock = { now: () => now, setTimer: (at: number) => pauses.push(at - now) } as unknown as Clock;
+  const outcomes: unknown[] = [];
+  openedAt(disk, copying).store.secure(5, (...outcome) => outcomes.push(outcome), new Throttle(clock, 3, () => false));
+  expect(outcomes).toEqual([]);
+  now = 1_000_000;
+  for (const end of endsOfOtherCopies) end(null);
+  expect([pauses, outcomes]).toEqual([[], [[null, 5]]]);
 });

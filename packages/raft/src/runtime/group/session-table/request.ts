@@ -102,7 +102,7 @@ const REQUESTS: { readonly [Kind in SessionRequest["kind"]]: Field<Extract<Sessi
 };
 const COMMAND_HEADER_BYTES = 25;
 
-/** For a `SessionCall`, this gives only the header. Its `encode` includes the command. */
+/** For a `SessionCall`, this encodes only the header. Use `SessionCall.encode` to include the command. */
 export function encodeSessionRequest(request: SessionRequest, space?: PayloadArena): Uint8Array {
   const length = COMMAND_HEADER_BYTES + (request.kind === "command" ? request.command.length : 0);
   const writer = new ByteWriter(space?.allocate(length) ?? length);

@@ -31,7 +31,7 @@ export function retryUntilKnown(
 
 /** A call has one attempt at a time, and serves as that attempt's `Moment`. Like a `Proposal`, it must not be an object literal. */
 class RetriedCall implements Moment {
-  /** As a `Moment`, it refers to its call, which has these two fields. */
+  /** `Moment.call` needs only `start` and `timeout`, so this object serves as its own call. */
   readonly call = this;
   readonly start: Micros;
   readonly timeout: Micros;

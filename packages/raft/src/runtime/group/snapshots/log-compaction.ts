@@ -245,8 +245,7 @@ export class LogCompaction {
       if (!work.isWriting()) work.take();
       done(null, false);
     };
-    throttle?.begin();
-    const giveUp = this.#parts.files.secure(start, secured, throttle && ((_bytes, next) => throttle.rest(next)));
+    const giveUp = this.#parts.files.secure(start, secured, throttle);
     if (!isOver) this.#abortCopy = giveUp;
   }
 }

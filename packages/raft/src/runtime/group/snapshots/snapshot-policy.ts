@@ -38,11 +38,9 @@ const MIGRATION_FACTOR = 4;
 /** If the log outgrows the snapshot's progress by this much, several chunks are written together, up to this many bytes. */
 const BEHIND_BYTES = MEBIBYTE;
 const MAX_TOGETHER_BYTES = 4 * MEBIBYTE;
-/**
- * A snapshot with a smaller expected size is not throttled. Writing even a few megabytes without pauses delays commands by tens of
- * milliseconds. A host accepts that, because its groups wait for each other's snapshots to keep their shared log within its budget.
- */
+/** Snapshots are throttled from this expected size, because a few megabytes without pauses delay commands by tens of milliseconds. */
 const THROTTLED_BYTES = MEBIBYTE;
+/** The threshold is higher on a host, whose groups may wait for each other's snapshots to keep the shared log within its budget. */
 const THROTTLED_ON_HOST_BYTES = 8 * MEBIBYTE;
 /** Voters do not take turns at smaller snapshots. */
 const STAGGERED_BYTES = 8 * MEBIBYTE;

@@ -14,6 +14,7 @@ import { BLOCK_BYTES } from "../../log/record.js";
 import { remove, renameDurably, writeSynced } from "../../log/replace-file.js";
 import { type Disk, DiskError } from "../../ports.js";
 import { call, OneByOne, perform, runTask, type Task } from "../../task.js";
+import type { Throttle } from "../../throttle.js";
 import type { SnapshotChunk, SnapshotPart } from "../machine/machine-runner.js";
 import { BodyReader, BodyWriter } from "./snapshot-body.js";
 import { SnapshotDraft } from "./snapshot-draft.js";
@@ -296,9 +297,9 @@ export class SnapshotStore {
 
   /**
    * Ensures that two snapshot files cover the log up to `start`, by copying the newest one if necessary. Reports the last index of
-   * the older file. `rest` throttles the copy. Returns a function that aborts the operation.
+   * the older file. Returns a function that aborts the operation.
    */
-  secure(start: Index, done: (error: Error | null, older: Index) => void, rest?: Rest): () => void {
+  secure(start: Index, done: (error: Error | null, older: Index) => void, throttle?: Throttle): () => void {
     const older = this.#stored.at(-2)?.position.index ?? 0;
     const newest = this.#stored.at(-1);
     if (newest === undefined || start <= older) {
@@ -309,6 +310,9 @@ export class SnapshotStore {
     let isWanted = true;
     this.#use(path, 1);
     const copy = (finished: (error: Error | null) => void): void => {
+      // The wait for other groups' copies must not count as work, or each copy would take four times as long as the previous one.
+      throttle?.begin();
+      const rest: Rest | undefined = throttle && ((_bytes, next) => throttle.rest(next));
       const draft = this.#newDraft("copying");
       const copyChunk = function* (input: Uint8Array): Task<void> {
         if (!isWanted) throw new Error("this copy is no longer needed");

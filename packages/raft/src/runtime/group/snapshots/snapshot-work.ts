@@ -86,7 +86,7 @@ export class SnapshotWork implements Snapshotter {
     const isOnDisk = runner.durable !== null;
     return {
       isOnDisk,
-      isOnHost: group.hostProcess.logBudgets !== null,
+      isOnHost: group.hostProcess.passes !== null,
       logStart: raft.logStart.index,
       applied: raft.lastApplied,
       barrier: isOnDisk ? 0 : (runner.machine.logBarrier ?? 0),
