@@ -250,6 +250,26 @@ describe("reads of a member that is ahead", () => {
     expect(() => machine.state).toThrow(expect.objectContaining(PENDING));
     expect(() => machine.read((state) => state["old"])).toThrow(expect.objectContaining(PENDING));
   });
+
+  test("a read that times out just after the migration names the migration, and not a missing majority", async () => {
+    const { cluster, deploy } = await start(withNotes);
+    await deploy(cents, "b", "c");
+    cluster.setNetwork({ delayMs: 20 });
+    // The deadlines are closer together than a round trip, so some fall between the migration and the read's repetition.
+    const reads = Array.from({ length: 100 }, (_, index) =>
+      cents
+        .client(cluster.node("b"))
+        .read(cents.statement, { timeoutMs: 1000 + 10 * index })
+        .then(
+          () => "served",
+          (error) => error.reason,
+        ),
+    );
+    await cluster.advance(1000);
+    await cluster.node("a").close();
+    await cluster.advance(1000);
+    expect(new Set(await Promise.all(reads))).toEqual(new Set(["migrationPending", "served"]));
+  });
 });
 
 describe("a key that only initial has", () => {

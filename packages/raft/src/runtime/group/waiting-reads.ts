@@ -9,6 +9,8 @@ import type { Read } from "./reads.js";
 import { micros, type Query, type QueryResult, type RequestTarget, submitQuery } from "./requests.js";
 
 const NO_INDEX = Number.MAX_SAFE_INTEGER;
+const PENDING = { outcome: "not-executed", retry: "now", reason: "migrationPending" } as const;
+const SPENT_WAITING = "timeoutMs elapsed, mostly while the read waited for a migration, which has now ended: try again";
 
 /** Like `submitQuery`, but a query that needs a migration runs again after it. */
 export function submitWaitingQuery<Machine extends StateMachine, T>(
@@ -26,6 +28,9 @@ export function submitWaitingQuery<Machine extends StateMachine, T>(
     let isOver = false;
     const finish: typeof settle = (error, result) => {
       isOver = true;
+      // The usual advice on a timeout would be wrong for a repetition that had little time left.
+      if (error?.code === "timeout" && 2 * micros(leftMs) < micros(timeoutMs))
+        return settle(new RaftError("timeout", SPENT_WAITING, PENDING), null);
       if (error?.reason !== "migrationPending") return settle(error, result);
       giveUp = awaitMigration(node, expiresAt, error, (failure) =>
         failure === null ? attempt(Math.max(1, (expiresAt - node.clock.now()) / 1000)) : settle(failure, null),
@@ -46,10 +51,9 @@ function awaitMigration(
   done: (error: RaftError | null) => void,
 ): (() => void) | null {
   const { reads, options, clock } = node;
-  const detail = { outcome: "not-executed", retry: "now", reason: "migrationPending" } as const;
   // The reads that prove the member ready must still find space, or the deploy could not go on.
   if (2 * reads.count >= options.maxPendingReads) {
-    done(new RaftError("overloaded", `${reads.count} reads are already pending (maxPendingReads), and ${message}`, detail));
+    done(new RaftError("overloaded", `${reads.count} reads are already pending (maxPendingReads), and ${message}`, PENDING));
     return null;
   }
   const pending = (): number | null => node.executor && pendingMigration(node.executor);
@@ -61,7 +65,7 @@ function awaitMigration(
     settled: false,
     isDue: () => read.settled || pending() !== version || node.running?.versions?.migrationFailure !== null,
     settle: (error) =>
-      done(error?.code === "timeout" ? new RaftError("timeout", `timeoutMs elapsed, and ${message}`, detail) : error),
+      done(error?.code === "timeout" ? new RaftError("timeout", `timeoutMs elapsed, and ${message}`, PENDING) : error),
   };
   reads.add(read, NO_INDEX);
   node.running?.driver.schedule();

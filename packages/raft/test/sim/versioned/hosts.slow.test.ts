@@ -2,7 +2,7 @@
  * Rolling deploys on hosts, whose groups migrate independently, with routes, watches and the balancer. In the model, each call runs on
  * the state version of its code, so every statement shows $5 per deposit.
  */
-import { assert, expect, test } from "vitest";
+import { assert, expect, onTestFinished, test, vi } from "vitest";
 import type { RaftError, RaftHost, RaftNode } from "../../../src/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { brokenCents, cents, DEPOSIT, dollars, heldCents, type Release, withNotes } from "../../machine/bank.js";
@@ -28,6 +28,9 @@ class Deploys {
     this.random = new SeededRandom(seed, 1);
     const each = (host: string) => ({ stateMachine: this.releases.get(host) as never });
     this.fleet = new Fleet(HOSTS.join(""), GROUPS.length, { seed, each, options: { balanceLeaders: true } });
+    // Timers follow the wall clock. With the real one, a seed's run would depend on the speed of the machine.
+    const wallClock = vi.spyOn(Date, "now").mockImplementation(() => Math.round(Date.UTC(2030, 0) + this.fleet.now * 1000));
+    onTestFinished(() => wallClock.mockRestore());
     for (const host of HOSTS) this.#startClients(host);
   }
 
