@@ -1,6 +1,6 @@
 /** Code runs only on the state that it was written for. The clocks are virtual. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { type DefinedMachine, defineMachine, plainCopy } from "../../src/index.js";
+import { type DefinedMachine, defineMachine, plainCopy, type RaftError } from "../../src/index.js";
 import { createTestMachine } from "../../src/machine/testing/test-machine.js";
 import { createTestCluster } from "../../src/testing/test-cluster.js";
 import { brokenCents, cents, dollars, heldCents, type Release, withNotes } from "./bank.js";
@@ -262,7 +262,7 @@ describe("reads of a member that is ahead", () => {
         .read(cents.statement, { timeoutMs: 1000 + 10 * index })
         .then(
           () => "served",
-          (error) => error.reason,
+          (error: RaftError) => error.reason,
         ),
     );
     await cluster.advance(1000);
