@@ -88,6 +88,7 @@ export class JobList {
       // The index of an entry is the ID of the session that it opens.
       return batch.add(command, { origin, revealsIndex: revealsIndex || request?.kind === "open", session });
     }
+    // This slot names no session, so a typed call would keep its result out of the log, where a retry needs it.
     if (command !== null) batch.add(bytesOf(command), { origin, revealsIndex, session: null });
     const [entry = EMPTY_BYTES] = batch.take().entries;
     this.#sessionEntries.push(
