@@ -15,12 +15,18 @@
 import { ByteReader, type ByteWriter, DecodeError } from "../../core/bytes.js";
 import type { Micros } from "../../core/types.js";
 
-/** A request of a session, and what the leader has done with it. */
-export interface SessionSlot {
+/** A request of a session, and what the leader has done with it. Like a `SlotOutcome`, it is not a literal. */
+export class SessionSlot {
   readonly ledFor: Micros;
   readonly request: Uint8Array;
   /** `run` is a new command. The session table responds to the others: `expired` if the leader found no such session. */
   readonly decision: (typeof DECISIONS)[number];
+
+  constructor(ledFor: Micros, request: Uint8Array, decision: SessionSlot["decision"]) {
+    this.ledFor = ledFor;
+    this.request = request;
+    this.decision = decision;
+  }
 }
 
 /** A leader keeps these until it closes the entry, so they are not literals (see `Proposal`). */
@@ -90,7 +96,7 @@ export class Slots {
         const decision = DECISIONS[code - 1];
         if (decision === undefined) throw new DecodeError(`has a slot of the unknown kind ${code}`);
         sessions ??= [];
-        sessions[slot] = { ledFor, request: reader.raw(readSize(reader)), decision };
+        sessions[slot] = new SessionSlot(ledFor, reader.raw(readSize(reader)), decision);
       }
       const length = readSize(reader);
       const start = bytes.length - reader.remaining;

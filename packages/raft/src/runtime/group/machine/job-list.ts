@@ -3,7 +3,7 @@ import { invariant } from "../../../core/invariants.js";
 import type { ProposeOutcome } from "../../../core/replication/log-append.js";
 import { EMPTY_BYTES, type Index, type MemberId, type ProposedType } from "../../../core/types.js";
 import type { Batch } from "../../api/executor.js";
-import type { SessionSlot } from "../../api/slots.js";
+import { SessionSlot } from "../../api/slots.js";
 import { bytesOf, type Command } from "../../api/typed-call.js";
 import {
   decodeSessionRequest,
@@ -84,7 +84,7 @@ export class JobList {
     const { ledFor, decision } = decide(request);
     const command = request?.kind === "command" && decision === "run" ? commandIn(request) : null;
     if (batch.hasSlots) {
-      const session = { ledFor, request: withoutCommand(proposed, request), decision };
+      const session = new SessionSlot(ledFor, withoutCommand(proposed, request), decision);
       // The index of an entry is the ID of the session that it opens.
       return batch.add(command, { origin, revealsIndex: revealsIndex || request?.kind === "open", session });
     }

@@ -91,7 +91,7 @@ export interface Session {
   lastUsed: Micros;
   lowestWaiting: number;
   /** Keyed by sequence number. None is below `lowestWaiting`, so there are at most `maxRequests`. */
-  readonly executed: Map<number, Executed>;
+  executed: Map<number, Executed>;
   keptBytes: number;
 }
 
@@ -249,11 +249,11 @@ export class SessionTable {
 
   #command({ index, term }: LogPosition, session: Session, request: SessionCommand): SessionStep {
     const { sequence, lowestWaiting, command } = request;
-    const { executed } = session;
     // Judge by the request's own numbers, so that every copy gets the same outcome without any stored state.
     if (sequence < Math.max(1, lowestWaiting) || sequence - lowestWaiting >= session.maxRequests)
       return replyStep({ type: "malformed" });
     const freed = forget(session, lowestWaiting);
+    const { executed } = session;
     const before = executed.get(sequence);
     if (before !== undefined) {
       this.counts.answeredAgain += 1;
@@ -340,6 +340,8 @@ function forget(session: Session, lowestWaiting: number): Executed[] {
     for (let sequence = session.lowestWaiting; sequence < lowestWaiting; sequence += 1) drop(sequence);
   else for (const sequence of [...executed.keys()]) if (sequence < lowestWaiting) drop(sequence);
   session.lowestWaiting = lowestWaiting;
+  // An old Map would keep the results alive after they are deleted (../../linked-list.ts).
+  if (executed.size === 0) session.executed = new Map();
   return freed;
 }
 

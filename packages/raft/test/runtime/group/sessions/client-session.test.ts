@@ -198,14 +198,12 @@ describe("a command in a session", () => {
     expect(follower.outcomes).toEqual(["3: overloaded, not-executed"]);
     follower.serveAll();
     expect(follower.outcomes.slice(1)).toEqual(["1: 1 at 3", "2: 2 at 4"]);
-    const { executed, lowestWaiting } = follower.harness.host.running?.runner.sessions.sessions.get(session.id) ?? {};
-    expect(executed?.size).toBe(2);
-    expect(lowestWaiting).toBe(1);
+    const stored = follower.harness.host.running?.runner.sessions.sessions.get(session.id);
+    expect([stored?.executed.size, stored?.lowestWaiting]).toEqual([2, 1]);
     follower.propose(session, 4);
     follower.serveAll();
     expect(session.nextSequence).toBe(4);
-    expect(executed?.size).toBe(1);
-    expect(follower.harness.host.running?.runner.sessions.sessions.get(session.id)?.lowestWaiting).toBe(3);
+    expect([stored?.executed.size, stored?.lowestWaiting]).toEqual([1, 3]);
   });
 
   test("that its caller aborts has an unknown outcome, and is no longer pending", () => {
