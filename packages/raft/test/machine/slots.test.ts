@@ -3,18 +3,24 @@ import { describe, expect, test } from "vitest";
 import { CommandError, defineMachine, Rejection, type Session } from "../../src/index.js";
 import { backgroundOf } from "../../src/machine/api/timing.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
-import { encodeRefusal } from "../../src/machine/values/messages.js";
+import { decodeResult, encodeRefusal } from "../../src/machine/values/messages.js";
 import { SizeMeter } from "../../src/machine/values/size-meter.js";
 import { prepareCall } from "../../src/machine/values/typed-call.js";
 import { slotsIn } from "../../src/machine/versioned/batch-entry.js";
 import { decodeEffects, encodeEffects } from "../../src/machine/versioned/entries.js";
 import { PLAIN_SLOT } from "../../src/runtime/api/executor.js";
 import type { TypedCall } from "../../src/runtime/api/typed-call.js";
+import { JobList } from "../../src/runtime/group/machine/job-list.js";
 import { MachineRunner } from "../../src/runtime/group/machine/machine-runner.js";
 import { Proposal } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 import { refuseProposal, submitProposal, submitSessionRequest } from "../../src/runtime/group/requests.js";
-import { encodeSessionRequest } from "../../src/runtime/group/session-table/request.js";
+import {
+  decodeSessionRequest,
+  encodeSessionRequest,
+  SessionCall,
+  type SessionCommand,
+} from "../../src/runtime/group/session-table/request.js";
 import { createTestCluster, type TestClusterOptions } from "../../src/testing.js";
 import { sessionEntry } from "../runtime/group/sessions/table-script.js";
 import { type VirtualNode, VirtualNodes } from "../runtime/virtual-nodes.js";
@@ -58,6 +64,7 @@ async function open(nodeOptions: TestClusterOptions["nodeOptions"] = {}) {
   return { cluster, wrapper, leader: leader as typeof wrapper, follower: follower as typeof wrapper, all, commandsByEntry };
 }
 
+const typedCall = (name: string) => prepareCall(defaultCodec, name, [], new SizeMeter(defaultCodec, 100)) as TypedCall;
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index + 1);
 
 test.each([
@@ -139,7 +146,7 @@ describe("a typed call on the leader", () => {
   });
 
   test("forgets the result of a run here once it is forwarded", () => {
-    const call = prepareCall(defaultCodec, "soldOnlyOnce", [], new SizeMeter(defaultCodec, 100)) as TypedCall;
+    const call = typedCall("soldOnlyOnce");
     new LocalLeader(shop).settle().leader.begin().add(call, PLAIN_SLOT);
     expect(call.result).toBe("first");
     expect([call.encode(), call.result]).toEqual([shop.prepare("soldOnlyOnce").command, undefined]);
@@ -153,6 +160,16 @@ describe("a typed call on the leader", () => {
     expect(await all([shop.client(leader, { session }).sell(1)])).toEqual([{ count: 1, sold: 1 }]);
     const [resumed] = (await all([follower.openSession({ resume })])) as [Session];
     expect(await all([shop.client(follower, { session: resumed }).sell(1)])).toEqual([{ count: 1, sold: 1 }]);
+  });
+
+  test("logs its result if it has a session, also before batches have begun", () => {
+    const members = () => [{ name: "b", code: { version: 1, allowed: 1, entryFormat: 2 } }];
+    const batch = new LocalLeader(shop, shop(), { members }).settle().leader.begin();
+    const commands = [new SessionCall(1, 1, 1, typedCall("soldOnlyOnce"))];
+    const list = new JobList({ from: "a", entryType: "session", commands, apart: [], respond: () => undefined }, batch);
+    const [entry = new Uint8Array()] = list.runNext(() => ({ ledFor: 0, decision: "run" }))?.entries ?? [];
+    const effects = decodeEffects((decodeSessionRequest(entry) as SessionCommand).command);
+    expect(decodeResult(defaultCodec, effects?.result ?? new Uint8Array())).toBe("first");
   });
 
   test.each([false, true])("is encoded if leadership moves before it runs (session: %s)", async (hasSession) => {

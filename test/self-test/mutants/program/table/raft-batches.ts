@@ -57,6 +57,13 @@ export const BATCHES: readonly Mutant[] = [
       replace: "revealsIndex",
       caughtBy: { file: "machine/slots" },
     },
+    {
+      id: "BT34",
+      title: "before batches begin, a session stores no result for a typed call on the leader",
+      find: "batch.add(bytesOf(command),",
+      replace: "batch.add(command,",
+      caughtBy: { file: "machine/slots" },
+    },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/machine/execution.ts", "sim/versioned/seeds", [
     {
