@@ -3,7 +3,7 @@ import type { Index, Micros } from "../../core/types.js";
 import { decodeUtf8, encodeUtf8Lossy } from "../../core/utf8.js";
 import type { Outcome, Retry } from "../api/errors.js";
 import type { ProposeResult } from "../api/node.js";
-import { blob, constant, type Field, oneOf, optional, struct, text, u32, u64 } from "./fields.js";
+import { constant, type Field, flag, oneOf, optional, struct, text, u64 } from "./fields.js";
 
 /** The last result of a watch. */
 export interface Seen {
@@ -68,48 +68,73 @@ const anyText: Field<string> = {
 };
 const word = text(64);
 
-const encodedRequest = struct<
-  Omit<RoutedRequest, "hidesIndex" | "operation"> & { readonly operation: "command" | "query" | "call" }
->({
-  group: u32,
-  operation: oneOf(["command", "query", "call"]),
-  caller: anyText,
-  seen: optional(struct<Seen>({ index: u64, digest: word })),
-  message: blob,
-});
-const request: Field<RoutedRequest> = {
-  write: (writer, value) => encodedRequest.write(writer, value.hidesIndex === true ? { ...value, operation: "call" } : value),
-  read(reader) {
-    const { group, operation, caller, seen, message } = encodedRequest.read(reader);
-    if (operation !== "call") return { group, operation, caller, seen, message };
-    return { group, operation: "command", hidesIndex: true, caller, seen, message };
+/** `call` is a command with `hidesIndex`. */
+const operation = oneOf(["command", "query", "call"]);
+const seen = optional(struct<Seen>({ index: u64, digest: word }));
+const error = optional(
+  struct<RoutedError>({
+    code: word,
+    reason: word,
+    message: anyText,
+    outcome: oneOf(["not-executed", "executed", "unknown"]),
+    retry: oneOf(["now", "elsewhere", "never"]),
+  }),
+);
+
+// Every routed command has a call and a reply. They are written out, because `struct` looks up each field by name, which is slower.
+
+const routedCall: Field<RoutedCall> = {
+  write(writer, { requestId, timeout, request }) {
+    writer.u64(requestId);
+    writer.u64(timeout);
+    writer.u32(request.group);
+    operation.write(writer, request.hidesIndex === true ? "call" : request.operation);
+    anyText.write(writer, request.caller);
+    seen.write(writer, request.seen);
+    writer.blob(request.message);
   },
+  read(reader) {
+    const requestId = reader.u64();
+    const timeout = reader.u64();
+    const group = reader.u32();
+    const given = operation.read(reader);
+    const request: RoutedRequest = {
+      group,
+      operation: given === "query" ? "query" : "command",
+      hidesIndex: given === "call" ? true : undefined,
+      caller: anyText.read(reader),
+      seen: seen.read(reader),
+      message: reader.blob(),
+    };
+    return { kind: "routedCall", requestId, timeout, request };
+  },
+};
+
+const routedReply: Field<RoutedReply> = {
+  write(writer, reply) {
+    writer.u64(reply.requestId);
+    word.write(writer, reply.leader);
+    error.write(writer, reply.error);
+    flag.write(writer, reply.result !== null);
+    if (reply.result === null) return;
+    writer.u64(reply.result.index);
+    writer.u64(reply.result.term);
+    writer.blob(reply.result.result);
+  },
+  read: (reader) => ({
+    kind: "routedReply",
+    requestId: reader.u64(),
+    leader: word.read(reader),
+    error: error.read(reader),
+    result: reader.flag() ? { index: reader.u64(), term: reader.u64(), result: reader.blob() } : null,
+  }),
 };
 
 export const ROUTED_NOTE_NUMBERS = { routedCall: 90, routedReply: 91, closing: 92, closingAcknowledged: 93 };
 
 export const ROUTED_NOTES: { readonly [Kind in RoutedNote["kind"]]: Field<Extract<RoutedNote, { readonly kind: Kind }>> } = {
-  routedCall: struct({
-    kind: constant("routedCall"),
-    requestId: u64,
-    timeout: u64,
-    request,
-  }),
-  routedReply: struct({
-    kind: constant("routedReply"),
-    requestId: u64,
-    leader: word,
-    error: optional(
-      struct<RoutedError>({
-        code: word,
-        reason: word,
-        message: anyText,
-        outcome: oneOf(["not-executed", "executed", "unknown"]),
-        retry: oneOf(["now", "elsewhere", "never"]),
-      }),
-    ),
-    result: optional(struct<ProposeResult>({ index: u64, term: u64, result: blob })),
-  }),
+  routedCall,
+  routedReply,
   closing: struct({ kind: constant("closing") }),
   closingAcknowledged: struct({ kind: constant("closingAcknowledged") }),
 };

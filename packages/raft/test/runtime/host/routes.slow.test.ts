@@ -218,6 +218,19 @@ describe("a call", () => {
     expect(await world.settled(count)).toBe(1);
   });
 
+  it.each([40, 160, 240, 780])("times out after %i ms, and no later, if its host does not respond", async (timeoutMs) => {
+    const world = new Shops();
+    await world.settled(world.shop("e").order("anvil"));
+    world.at(world.leader()).clock.pause();
+    const failed = vi.fn<(error: unknown) => void>();
+    world.shop("e", "g0", timeoutMs).order("rocket").catch(failed);
+    await world.pass(timeoutMs - 20);
+    expect(failed).not.toHaveBeenCalled();
+    // A host rounds its timers up by at most an eighth of a heartbeat interval.
+    await world.pass(40);
+    expect(failed.mock.calls).toMatchObject([[{ code: "timeout", outcome: "unknown" }]]);
+  });
+
   it("gets its reply after the connection for it has been replaced", async () => {
     const world = new Shops();
     await world.settled(world.shop("e").order("anvil"));

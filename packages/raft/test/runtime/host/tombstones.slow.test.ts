@@ -6,7 +6,7 @@ import { StateLoader } from "../../../src/runtime/group/state-loader.js";
 import { FormatGate } from "../../../src/runtime/host/format-gate.js";
 import { Exclusions } from "../../../src/runtime/host/lifecycle/exclusions.js";
 import { reportOf } from "../../../src/runtime/host/locating/group-reports.js";
-import { createServing, LocalReplicas, type Reply } from "../../../src/runtime/host/routing/local-replicas.js";
+import { LocalReplicas, type Reply, Serving } from "../../../src/runtime/host/routing/local-replicas.js";
 import { memberName } from "../../../src/runtime/member-id.js";
 import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
@@ -413,7 +413,7 @@ test("a returning member whose prefix lists it as a voter leaves routed calls to
   const { number: group } = world.node("a", "g");
   const reply = vi.fn<Reply>();
   const request = { group, operation: "command", message: commandOf(99), caller: "", seen: null } as const;
-  new LocalReplicas(host).serve(createServing(request, clock.now(), 1_000_000, reply), clock.now());
+  new LocalReplicas(host).serve(new Serving(request, clock.now(), 1_000_000, reply), clock.now());
   expect(reply.mock.calls).toMatchObject([[{ code: "notLeader", outcome: "not-executed" }, null]]);
 });
 

@@ -66,14 +66,14 @@ export const ROUTES: readonly Mutant[] = [
     {
       id: "RT07",
       title: "a routed query reads the replica's current state",
-      find: "request.seen?.index ?? null",
-      replace: "request.seen?.index ?? 0",
+      find: "seen?.index ?? null",
+      replace: "seen?.index ?? 0",
     },
     {
       id: "RT08",
       title: "a watch goes back to the state of a lagging replica",
-      find: "request.seen?.index ?? null",
-      replace: "request.seen === null ? null : 0",
+      find: "seen?.index ?? null",
+      replace: "seen === null ? null : 0",
       caughtBy: named("never goes back"),
     },
     {
@@ -97,6 +97,13 @@ export const ROUTES: readonly Mutant[] = [
       find: "if (successor === null) return",
       replace: "if (successor === null || successor.group > 0) return",
       caughtBy: named("whose list lags"),
+    },
+    {
+      id: "RT22",
+      title: "a routed command gets its timer only after its deadline",
+      find: "this.#expiresAt - now <= lead",
+      replace: "this.#expiresAt + lead <= now",
+      caughtBy: named("and no later"),
     },
   ]),
 ];

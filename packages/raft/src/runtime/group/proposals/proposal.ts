@@ -1,4 +1,4 @@
-/** A pending command, and linked lists of pending commands. */
+/** A pending command. */
 import type { Index, Micros, ProposedType, Term } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
@@ -100,54 +100,4 @@ export function timeoutOf({ since, timeout }: Proposal): Micros {
 
 export function expiryOf({ since, timeout }: Pick<Proposal, "since" | "timeout">): Micros {
   return since.time + timeout;
-}
-
-/**
- * An intrusive doubly linked list, which allocates nothing per element and removes any element in constant time. Without a
- * leader, thousands of callers time out one by one, and a linear search for each would stall the node for minutes. A proposal is
- * in at most one list.
- */
-export class ProposalList {
-  #first: Proposal | null = null;
-  #last: Proposal | null = null;
-
-  get first(): Proposal | null {
-    return this.#first;
-  }
-
-  add(proposal: Proposal): void {
-    this.insertAfter(this.#last, proposal);
-  }
-
-  /** Inserts at the front if `previous` is null. */
-  insertAfter(previous: Proposal | null, proposal: Proposal): void {
-    const next = previous === null ? this.#first : previous.next;
-    proposal.previous = previous;
-    proposal.next = next;
-    if (previous === null) this.#first = proposal;
-    else previous.next = proposal;
-    if (next === null) this.#last = proposal;
-    else next.previous = proposal;
-  }
-
-  /** Has no effect if the proposal is not in a list. */
-  remove(proposal: Proposal): void {
-    const { previous, next } = proposal;
-    if (previous === null && this.#first !== proposal) return;
-    if (previous === null) this.#first = next;
-    else previous.next = next;
-    if (next === null) this.#last = previous;
-    else next.previous = previous;
-    // Clear the links, so that a removed proposal does not keep the whole list alive.
-    proposal.previous = null;
-    proposal.next = null;
-  }
-
-  clear(): void {
-    while (this.#first !== null) this.remove(this.#first);
-  }
-
-  *[Symbol.iterator](): Generator<Proposal> {
-    for (let proposal = this.#first; proposal !== null; proposal = proposal.next) yield proposal;
-  }
 }

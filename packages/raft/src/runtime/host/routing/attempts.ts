@@ -4,7 +4,7 @@ import type { MemberId, Micros } from "../../../core/types.js";
 import { BATCH_PROTOCOL, speaksTo } from "../../group/machine/code-versions.js";
 import { isSameProcess } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
-import type { RoutedReply, RoutedRequest } from "../../wire/routed-notes.js";
+import type { RoutedCall, RoutedReply, RoutedRequest } from "../../wire/routed-notes.js";
 import { electionTimeouts, type Root, started } from "../host-view.js";
 import type { Candidates } from "./candidates.js";
 import type { Outbox, Unsent } from "./outbox.js";
@@ -19,14 +19,27 @@ export interface AttemptOwner {
   lost(attempt: Attempt, wasSent: boolean): void;
 }
 
-export interface Attempt {
-  readonly owner: AttemptOwner;
+/** It must not be an object literal, for the reason that `Proposal` gives. */
+export class Attempt {
+  /** Null once withdrawn, because V8 keeps the values of a `Map` alive for long after they are deleted (../../linked-list.ts). */
+  owner: AttemptOwner | null;
   readonly requestId: number;
   readonly host: MemberId;
   readonly hello: Hello;
-  readonly request: RoutedRequest;
+  readonly group: number;
+  readonly isQuery: boolean;
   /** Null if the request has left at once. */
   readonly unsent: Unsent | null;
+
+  constructor(owner: AttemptOwner, host: MemberId, hello: Hello, { requestId, request }: RoutedCall, unsent: Unsent | null) {
+    this.owner = owner;
+    this.requestId = requestId;
+    this.host = host;
+    this.hello = hello;
+    this.group = request.group;
+    this.isQuery = request.operation === "query";
+    this.unsent = unsent;
+  }
 }
 
 export class Attempts {
@@ -51,9 +64,9 @@ export class Attempts {
     const isTooNew = given.hidesIndex === true && !speaksTo(this.#root.hostProcess.peers, host, BATCH_PROTOCOL);
     const request = isTooNew ? { ...given, hidesIndex: false } : given;
     const requestId = started(this.#root).running.driver.newRequestId();
+    const call = { kind: "routedCall", requestId, timeout, request } as const;
     // Only `withdraw` removes a request from the outbox, which thus knows whether it has left.
-    const unsent = this.#outbox.send(host, hello, { kind: "routedCall", requestId, timeout, request }, NEVER);
-    const attempt = { owner, requestId, host, hello, request, unsent };
+    const attempt = new Attempt(owner, host, hello, call, this.#outbox.send(host, hello, call, NEVER));
     const pending = this.#byHost.get(host) ?? { attempts: new Map(), upAt: now };
     this.#byHost.set(host, pending);
     invariant(!pending.attempts.has(requestId), "a reply matches one attempt", host);
@@ -62,7 +75,9 @@ export class Attempts {
   }
 
   /** Stops waiting for an attempt's reply. Returns whether its request may have left. */
-  withdraw({ host, requestId, unsent }: Attempt): boolean {
+  withdraw(attempt: Attempt): boolean {
+    const { host, requestId, unsent } = attempt;
+    attempt.owner = null;
     const wasSent = unsent === null || !this.#outbox.cancel(host, unsent);
     this.#byHost.get(host)?.attempts.delete(requestId);
     if (this.#toAcknowledge.size > 0) this.#acknowledge(host);
@@ -72,16 +87,17 @@ export class Attempts {
   replied(from: MemberId, hello: Hello, reply: RoutedReply): void {
     const attempt = this.#byHost.get(from)?.attempts.get(reply.requestId);
     if (attempt === undefined || !isSameProcess(attempt.hello, hello)) return;
+    const { owner } = attempt;
     this.withdraw(attempt);
-    this.#candidates.noteLeader(attempt.request.group, reply.leader);
-    attempt.owner.replied(attempt, reply);
+    this.#candidates.noteLeader(attempt.group, reply.leader);
+    owner?.replied(attempt, reply);
   }
 
   /** Queries leave a closing host at once. It is acknowledged when it has replied to the commands. */
   hostIsClosing(host: MemberId, hello: Hello): void {
     this.#candidates.closing.set(host, hello);
     this.#toAcknowledge.add(host);
-    this.#lose(host, ({ request }) => request.operation === "query");
+    this.#lose(host, ({ isQuery }) => isQuery);
     this.#acknowledge(host);
   }
 
@@ -93,9 +109,9 @@ export class Attempts {
       const isDown = hostProcess.isDown(host);
       if (!isDown) pending.upAt = now;
       const isGone = now - pending.upAt >= electionTimeouts(this.#root, PATIENCE_TIMEOUTS);
-      this.#lose(host, ({ request, hello, unsent }) => {
+      this.#lose(host, ({ isQuery, hello, unsent }) => {
         if (isGone || (current !== null && !isSameProcess(hello, current))) return true;
-        return isDown && (request.operation === "query" || (unsent !== null && this.#outbox.has(host, unsent)));
+        return isDown && (isQuery || (unsent !== null && this.#outbox.has(host, unsent)));
       });
       if (pending.attempts.size === 0) this.#byHost.delete(host);
     }
@@ -103,7 +119,7 @@ export class Attempts {
 
   #lose(host: MemberId, isLost: (attempt: Attempt) => boolean): void {
     for (const attempt of this.#byHost.get(host)?.attempts.values() ?? [])
-      if (isLost(attempt)) attempt.owner.lost(attempt, this.withdraw(attempt));
+      if (isLost(attempt)) attempt.owner?.lost(attempt, this.withdraw(attempt));
   }
 
   #acknowledge(host: MemberId): void {

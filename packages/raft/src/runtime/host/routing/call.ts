@@ -21,6 +21,7 @@ import {
   WHO_IS_UP,
 } from "../../group/outcomes.js";
 import { submitRead } from "../../group/requests.js";
+import type { Linked } from "../../linked-list.js";
 import { memberName } from "../../member-id.js";
 import type { Timer, Timers } from "../../timers.js";
 import type { RoutedError, RoutedReply, RoutedRequest, Seen } from "../../wire/routed-notes.js";
@@ -33,7 +34,7 @@ import type { Found } from "../objects/object-finder.js";
 import type { Attempt, AttemptOwner, Attempts } from "./attempts.js";
 import type { Candidates } from "./candidates.js";
 import { routedErrorOf } from "./incoming-calls.js";
-import { createServing, hasReachedLeader, type LocalReplicas, type Serving } from "./local-replicas.js";
+import { hasReachedLeader, type LocalReplicas, type ServedRequest, Serving } from "./local-replicas.js";
 import { afterSilence, type CallKind, chooseHost, HOLD_TIMEOUTS, mayRetry, PATIENCE_TIMEOUTS, pauseAfter } from "./rules.js";
 
 /** The serving host gets this much less time, at most, so that its own error arrives before the caller's deadline. */
@@ -86,10 +87,12 @@ export interface Previous {
   readonly queryDigest: string;
 }
 
-export class Call implements AttemptOwner {
+export class Call implements AttemptOwner, Linked<Call> {
   readonly request: CallRequest;
   readonly settle: (error: RaftError | null, result: ProposeResult | null, record: GroupRecord | null) => void;
   record: GroupRecord | null = null;
+  previous: Call | null = null;
+  next: Call | null = null;
   readonly #parts: CallParts;
   readonly #kind: CallKind;
   readonly #expiresAt: Micros;
@@ -106,7 +109,7 @@ export class Call implements AttemptOwner {
   #obstacles: Map<string, string> | null = null;
   /** Why the locator has found no voter. */
   #notLocated: string | null = null;
-  /** Most calls end on the local replica, which has its own timer. */
+  /** Most commands need none: the local replica has its own timer, and another host replies long before the deadline. */
   #deadline: Timer | null = null;
   /** Ends a pause, or the patience with an attempt. */
   #step: Timer | null = null;
@@ -230,23 +233,22 @@ export class Call implements AttemptOwner {
     const isIdle = this.#local === null && this.#remote === null && !this.#isSettled;
     invariant(isIdle || this.#kind !== "command", "a routed command has one live attempt", record.name);
     const { operation, hidesIndex, message, caller, previous } = this.request;
-    const request = { group: record.group, operation, hidesIndex, message, caller, seen: previous?.seen ?? null };
+    const { group } = record;
+    const seen = previous?.seen ?? null;
     const left = this.#kind === "watch" ? electionTimeouts(root, HOLD_TIMEOUTS) : this.#expiresAt - now;
-    const isLocal = host === ownIdOf(root);
-    if (this.#kind !== "command" || !isLocal) this.#startDeadline();
-    if (this.#kind !== "command") this.#limitPatience(host, left);
-    if (isLocal) return this.#serveLocally(host, request, now, left);
-    this.#remote = this.#parts.attempts.send(
-      this,
-      host,
-      { ...request, message: bytesOf(message) },
-      now,
-      left - Math.min(REPLY_MICROS, Math.floor(left / 10)),
-    );
+    if (this.#kind !== "command") {
+      this.#startDeadline();
+      this.#limitPatience(host, left);
+    }
+    if (host === ownIdOf(root))
+      return this.#serveLocally(host, { group, operation, hidesIndex, message, caller, seen }, now, left);
+    const request = { group, operation, hidesIndex, message: bytesOf(message), caller, seen };
+    this.#remote = this.#parts.attempts.send(this, host, request, now, left - Math.min(REPLY_MICROS, Math.floor(left / 10)));
+    this.watchDeadline(now);
   }
 
-  #serveLocally(own: MemberId, request: Serving["request"], now: Micros, timeout: Micros): void {
-    const serving = createServing(request, now, timeout, (error, result) => {
+  #serveLocally(own: MemberId, request: ServedRequest, now: Micros, timeout: Micros): void {
+    const serving = new Serving(request, now, timeout, (error, result) => {
       if (this.#local !== serving) return;
       this.#local = null;
       this.#ended(own, error && routedErrorOf(error), result);
@@ -271,7 +273,7 @@ export class Call implements AttemptOwner {
 
   replied(attempt: Attempt, { error, result }: RoutedReply): void {
     // The result is a view of a network buffer, and becomes the caller's own.
-    const own = result && { ...result, result: result.result.slice() };
+    const own = result && { index: result.index, term: result.term, result: result.result.slice() };
     if (attempt === this.#remote) {
       this.#remote = null;
       this.#ended(attempt.host, error, own);
@@ -331,6 +333,12 @@ export class Call implements AttemptOwner {
   #after(delay: Micros, then: () => void): void {
     this.#step ??= this.#parts.timers.create();
     this.#step.start(delay, then);
+  }
+
+  /** Called once per heartbeat interval. A command on another host gets its timer only when its deadline is two intervals away. */
+  watchDeadline(now: Micros): void {
+    const lead = 2 * this.#parts.root.options.heartbeatIntervalMs * 1000;
+    if (this.#remote !== null && this.#expiresAt - now <= lead) this.#startDeadline();
   }
 
   #startDeadline(): void {

@@ -7,7 +7,7 @@ import { memberName } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import type { RoutedCall, RoutedError, RoutedRequest } from "../../wire/routed-notes.js";
 import { electionTimeouts, type HostView } from "../host-view.js";
-import { createServing, type LocalReplicas } from "./local-replicas.js";
+import { type LocalReplicas, Serving } from "./local-replicas.js";
 import type { Outbox } from "./outbox.js";
 import { Quotas } from "./quotas.js";
 import { PATIENCE_TIMEOUTS } from "./rules.js";
@@ -38,24 +38,29 @@ export class IncomingCalls {
     // A held query must not keep the buffer of a whole network read alive.
     const request = given.seen === null ? given : { ...given, message: given.message.slice() };
     const what = request.seen === null ? "calls" : "watches";
-    const asker = { from, hello, requestId, request, expiresAt: now + timeout + electionTimeouts(root, PATIENCE_TIMEOUTS) };
+    const asker = new Asker(from, hello, requestId, request, now + timeout + electionTimeouts(root, PATIENCE_TIMEOUTS));
+    const bytes = request.message.length;
     const refusal = this.#quotas.refusal(from, what) ?? (this.#outbox.unsentBytes(from) < MAX_UNSENT_BYTES ? null : unsent());
     if (refusal !== null) return this.#reply(asker, refusal, null);
-    this.#quotas.count(from, what, request.message.length, 1);
-    const serving = createServing(request, now, timeout, (error, result) => {
-      this.#quotas.count(from, what, request.message.length, -1);
+    this.#quotas.count(from, what, bytes, 1);
+    const serving = new Serving(request, now, timeout, (error, result) => {
+      this.#quotas.count(from, what, bytes, -1);
       this.#reply(asker, error, result);
     });
     this.#replicas.serve(serving, now);
   }
 
-  #reply({ from, hello, requestId, request, expiresAt }: Asker, given: RaftError | null, result: ProposeResult | null): void {
+  #reply(
+    { from, hello, requestId, group, operation, expiresAt }: Asker,
+    given: RaftError | null,
+    result: ProposeResult | null,
+  ): void {
     const waiting = this.#outbox.unsentBytes(from);
     // The caller times out, which is true whatever has happened here.
     if (waiting >= MAX_UNSENT_BYTES + ERROR_BYTES) return;
     const fits = result === null || waiting + result.result.length <= MAX_UNSENT_BYTES;
-    const error = fits ? given : request.operation === "command" ? undelivered(result) : unsent();
-    const leader = this.#host.nodeOf(request.group)?.running?.raft.leaderId ?? null;
+    const error = fits ? given : operation === "command" ? undelivered(result) : unsent();
+    const leader = this.#host.nodeOf(group)?.running?.raft.leaderId ?? null;
     const reply = {
       kind: "routedReply",
       requestId,
@@ -68,12 +73,22 @@ export class IncomingCalls {
 }
 
 /** Where a reply goes, and until when somebody may wait for it. */
-interface Asker {
+class Asker {
   readonly from: MemberId;
   readonly hello: Hello;
   readonly requestId: number;
-  readonly request: RoutedRequest;
+  readonly group: number;
+  readonly operation: RoutedRequest["operation"];
   readonly expiresAt: Micros;
+
+  constructor(from: MemberId, hello: Hello, requestId: number, { group, operation }: RoutedRequest, expiresAt: Micros) {
+    this.from = from;
+    this.hello = hello;
+    this.requestId = requestId;
+    this.group = group;
+    this.operation = operation;
+    this.expiresAt = expiresAt;
+  }
 }
 
 export function routedErrorOf({ code, reason, message, outcome, retry }: RaftError): RoutedError {

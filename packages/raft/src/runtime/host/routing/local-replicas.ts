@@ -13,7 +13,8 @@ import type { Group } from "../../group/group.js";
 import { groupRemoved, notExecuted, unexplained } from "../../group/outcomes.js";
 import type { Proposal, SettleProposal } from "../../group/proposals/proposal.js";
 import { acceptProposal, asProposed, refuseProposal, submitQuery } from "../../group/requests.js";
-import type { RoutedRequest } from "../../wire/routed-notes.js";
+import { type Linked, LinkedList } from "../../linked-list.js";
+import type { RoutedRequest, Seen } from "../../wire/routed-notes.js";
 import { electionTimeouts, type HostView, isRemoved, listOf } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import { inspectGroup, isInspection } from "./inspection.js";
@@ -22,28 +23,45 @@ import { mayServe, PATIENCE_TIMEOUTS } from "./rules.js";
 /** Called once. With neither an error nor a result, the result of a held query has not changed. */
 export type Reply = (error: RaftError | null, result: ProposeResult | null) => void;
 
-/** A request in progress. */
-export interface Serving {
-  /** A command of this host may not be encoded yet. */
-  readonly request: Omit<RoutedRequest, "message"> & { readonly message: Command };
+/** A command of this host may not be encoded yet. */
+export type ServedRequest = Omit<RoutedRequest, "message"> & { readonly message: Command };
+
+/** A request in progress. It must not refer to an object literal, for the reason that `Proposal` gives. */
+export class Serving implements Linked<Serving> {
+  readonly group: number;
+  readonly operation: RoutedRequest["operation"];
+  readonly revealsIndex: boolean;
+  readonly message: Command;
+  readonly caller: string;
+  readonly seen: Seen | null;
   readonly expiresAt: Micros;
   readonly reply: Reply;
   /** The last tick at which its replica was healthy. */
   healthyAt: Micros;
   /** Null until the replica has opened. */
-  node: Group | null;
+  node: Group | null = null;
   /** Its command, or the barrier of its query. */
-  proposal: Proposal | null;
-  abandonRead: (() => void) | null;
-}
+  proposal: Proposal | null = null;
+  abandonRead: (() => void) | null = null;
+  previous: Serving | null = null;
+  next: Serving | null = null;
 
-export function createServing(request: Serving["request"], now: Micros, timeout: Micros, reply: Reply): Serving {
-  return { request, expiresAt: now + timeout, reply, healthyAt: now, node: null, proposal: null, abandonRead: null };
+  constructor(request: ServedRequest, now: Micros, timeout: Micros, reply: Reply) {
+    this.group = request.group;
+    this.operation = request.operation;
+    this.revealsIndex = request.hidesIndex !== true;
+    this.message = request.message;
+    this.caller = request.caller;
+    this.seen = request.seen;
+    this.expiresAt = now + timeout;
+    this.reply = reply;
+    this.healthyAt = now;
+  }
 }
 
 /** Whether the request is a command that may be in a leader's log. */
-export function hasReachedLeader({ request, proposal }: Serving): boolean {
-  return request.operation === "command" && proposal !== null && proposal.state !== "waiting";
+export function hasReachedLeader({ operation, proposal }: Serving): boolean {
+  return operation === "command" && proposal !== null && proposal.state !== "waiting";
 }
 
 export interface ReplicaView extends HostView {
@@ -53,7 +71,7 @@ export interface ReplicaView extends HostView {
 
 export class LocalReplicas {
   readonly #host: ReplicaView;
-  readonly #pending = new Set<Serving>();
+  readonly #pending = new LinkedList<Serving>();
   /** The pending requests whose group has not opened here yet, by group. */
   readonly #early = new Map<number, Set<Serving>>();
   #isClosing = false;
@@ -78,7 +96,7 @@ export class LocalReplicas {
   /** Ends a request with this error, unless it may have taken effect. */
   giveBack(serving: Serving, error: RaftError): void {
     const { node, proposal, abandonRead } = serving;
-    if (hasReachedLeader(serving) || !this.#pending.delete(serving)) return;
+    if (hasReachedLeader(serving) || !this.#pending.remove(serving)) return;
     if (proposal !== null && proposal.state !== "settled") node?.proposals.abandon(proposal, "aborted");
     abandonRead?.();
     this.#forgetEarly(serving);
@@ -98,7 +116,7 @@ export class LocalReplicas {
    */
   tick(now: Micros): void {
     const patience = electionTimeouts(this.#host.root, PATIENCE_TIMEOUTS);
-    for (const serving of this.#pending) {
+    for (const serving of this.#pending.remaining()) {
       const { node } = serving;
       if (node !== null && !isVoting(node)) this.giveBack(serving, notAVoter());
       else if (node !== null && isHealthy(node)) serving.healthyAt = now;
@@ -107,21 +125,19 @@ export class LocalReplicas {
   }
 
   #begin(serving: Serving, now: Micros): void {
-    const { request, expiresAt } = serving;
-    const node = this.#replicaFor(request);
-    if (node === "opening")
-      return void this.#early.set(request.group, (this.#early.get(request.group) ?? new Set()).add(serving));
+    const { group, operation, message, seen, expiresAt } = serving;
+    const node = this.#replicaFor(serving);
+    if (node === "opening") return void this.#early.set(group, (this.#early.get(group) ?? new Set()).add(serving));
     this.#forgetEarly(serving);
     if (node instanceof RaftError) return this.#finish(serving, node, null);
     invariant(serving.node === null, "a routed request reaches one replica, once", node.name ?? "");
     serving.node = node;
-    if (request.operation === "command")
-      this.#propose(serving, node, asProposed(node, request.message), expiresAt - now, this.#settleCommand);
-    else if (isInspection(bytesOf(request.message))) this.#inspect(serving, node, expiresAt - now);
-    else this.#query(serving, node, request.seen?.index ?? null, true);
+    if (operation === "command") this.#propose(serving, node, asProposed(node, message), expiresAt - now, this.#settleCommand);
+    else if (isInspection(bytesOf(message))) this.#inspect(serving, node, expiresAt - now);
+    else this.#query(serving, node, seen?.index ?? null, true);
   }
 
-  #replicaFor({ group, operation, message }: Serving["request"]): Group | RaftError | "opening" {
+  #replicaFor({ group, operation, message }: Serving): Group | RaftError | "opening" {
     const host = this.#host;
     if (isRemoved(host.root, group)) return groupRemoved("");
     if (this.#isClosing) return notExecuted("closed", "it is closing");
@@ -145,8 +161,7 @@ export class LocalReplicas {
   }
 
   #propose(serving: Serving, node: Group, command: Command, timeout: Micros, settle: SettleProposal): void {
-    const { caller, hidesIndex } = serving.request;
-    const revealsIndex = hidesIndex !== true;
+    const { caller, revealsIndex } = serving;
     const timeoutMs = Math.max(1, timeout) / 1000;
     const refusal = refuseProposal(node, command, timeoutMs, caller);
     if (refusal !== null) this.#finish(serving, refusal, null);
@@ -178,8 +193,8 @@ export class LocalReplicas {
 
   /** Runs a query once `atLeast` is applied, or linearizably. A held query runs again after every change. */
   #query(serving: Serving, node: Group, atLeast: number | null, mayNeedBarrier: boolean): void {
-    const { seen } = serving.request;
-    const message = bytesOf(serving.request.message);
+    const { seen } = serving;
+    const message = bytesOf(serving.message);
     const { running } = node;
     const calls = running === null ? undefined : namedCallsOf(running.runner.machine);
     if (running === null || calls === undefined) return this.#finish(serving, notOpen(), null);
@@ -209,7 +224,7 @@ export class LocalReplicas {
   }
 
   #follow(serving: Serving, node: Group, calls: NamedCalls, outcome: ProposeResult | { readonly barrier: Uint8Array }): void {
-    const { seen } = serving.request;
+    const { seen } = serving;
     const left = serving.expiresAt - node.clock.now();
     if ("barrier" in outcome)
       return this.#propose(serving, node, outcome.barrier, left, (error, result) => {
@@ -225,12 +240,12 @@ export class LocalReplicas {
   }
 
   #finish(serving: Serving, error: RaftError | null, result: ProposeResult | null): void {
-    if (this.#pending.delete(serving)) serving.reply(error, result);
+    if (this.#pending.remove(serving)) serving.reply(error, result);
   }
 
   #forgetEarly(serving: Serving): void {
-    const early = this.#early.get(serving.request.group);
-    if (early?.delete(serving) === true && early.size === 0) this.#early.delete(serving.request.group);
+    const early = this.#early.get(serving.group);
+    if (early?.delete(serving) === true && early.size === 0) this.#early.delete(serving.group);
   }
 }
 

@@ -42,8 +42,8 @@ export class Outbox {
   /** Returns null if the note has left. Otherwise it is kept until it leaves, is cancelled or expires. */
   send(to: MemberId, hello: Hello, note: RoutedNote, expiresAt: Micros): Unsent | null {
     const unsent = { hello, bytes: encodeNote(0, note), expiresAt };
+    if (this.#trySend(to, unsent, !this.#queues.has(to))) return null;
     const queue = this.#queues.get(to) ?? { notes: new Set(), bytes: 0 };
-    if (this.#trySend(to, unsent, queue.notes.size === 0)) return null;
     queue.notes.add(unsent);
     queue.bytes += unsent.bytes.length;
     this.#queues.set(to, queue);

@@ -12,6 +12,7 @@ import type { ProposeResult } from "../../api/node.js";
 import type { Group } from "../../group/group.js";
 import { notExecuted } from "../../group/outcomes.js";
 import { micros, refuseIfStopped, refuseSize } from "../../group/requests.js";
+import { LinkedList } from "../../linked-list.js";
 import { memberOf } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import { Timers } from "../../timers.js";
@@ -40,7 +41,7 @@ export class Routing {
   readonly #incoming: IncomingCalls;
   readonly #parts: CallParts;
   readonly #quotas: Quotas<string>;
-  readonly #calls = new Set<Call>();
+  readonly #calls = new LinkedList<Call>();
   readonly #watches = new SharedWatches((request, settle) => this.#start(request, settle));
   /** The hosts that have not acknowledged that this one is closing. Null until it does. */
   #unacknowledged: Set<MemberId> | null = null;
@@ -59,7 +60,8 @@ export class Routing {
     this.#parts = { root, timers, candidates, attempts, replicas, ...finding, ended: this.#ended };
     root.whenStopped.add(() => {
       const { state, failure } = root;
-      for (const call of this.#calls) call.giveUp(state === "failed" || state === "removed" ? state : "closed", failure);
+      for (const call of this.#calls.remaining())
+        call.giveUp(state === "failed" || state === "removed" ? state : "closed", failure);
     });
   }
 
@@ -97,7 +99,7 @@ export class Routing {
 
   readonly #ended = (call: Call, error: RaftError | null, result: ProposeResult | null): void => {
     const { request } = call;
-    const wasPending = this.#calls.delete(call);
+    const wasPending = this.#calls.remove(call);
     invariant(wasPending, "a routed call ends once", request.name);
     this.#quotas.count(request.name, quotaOf(request), request.message.length, -1);
     this.#count(request, error);
@@ -129,6 +131,7 @@ export class Routing {
     this.#outbox.tick(now);
     replicas.tick(now);
     attempts.tick(now);
+    for (const call of this.#calls) call.watchDeadline(now);
     candidates.prune();
   }
 
@@ -143,7 +146,7 @@ export class Routing {
     for (const id of this.#unacknowledged)
       this.#outbox.send(id, root.hostProcess.peers.helloOf(id) as Hello, { kind: "closing" }, NEVER);
     replicas.close();
-    for (const call of this.#calls) if (call.request.previous !== undefined) call.giveUp("closed");
+    for (const call of this.#calls.remaining()) if (call.request.previous !== undefined) call.giveUp("closed");
   }
 
   /** Calls back once this host's own calls have ended and the other hosts have all their replies, or after a bounded time. */
@@ -162,7 +165,7 @@ export class Routing {
   }
 
   #checkDrained(): void {
-    if (this.#onDrained !== null && this.#calls.size === 0 && this.#unacknowledged?.size === 0) this.#onDrained();
+    if (this.#onDrained !== null && this.#calls.first === null && this.#unacknowledged?.size === 0) this.#onDrained();
   }
 }
 
