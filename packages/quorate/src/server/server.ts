@@ -33,6 +33,7 @@ import { follow, hasCaughtUpOnce, publish, untilReplayed } from "./member-tasks.
 import { checkFits } from "./memory/check.js";
 import { collectEarly, collectLate } from "./memory/garbage.js";
 import { availableMemory, type MemoryPlan, planMemory, threadLimit } from "./memory/plan.js";
+import { meterPorts } from "./metrics/metered-ports.js";
 import { ServerMetrics } from "./metrics/server-metrics.js";
 import { withoutPeers } from "./no-peers.js";
 import { checkServerOptions, clientUrlsOf, readServerOptions } from "./options/check.js";
@@ -300,6 +301,7 @@ async function openFrontEnd(setup: Setup) {
     alarms,
     memoryLimitBytes,
     methods: routes,
+    traffic: metrics?.portMeters.peers ?? new Map(),
     processes: extras.processes,
   });
   let setReady = (): void => undefined;
@@ -328,8 +330,9 @@ async function openMember(setup: Setup, { services, leaders, metrics, consoles, 
   const wrapPorts: OpenExtras["wrapPorts"] = (ports) => {
     const own = extras.peerPort === false ? withoutPeers(ports) : ports;
     const wrapped = extras.wrapPorts?.(own) ?? own;
-    const measured = metrics?.meter(wrapped) ?? wrapped;
-    return options.console || extras.hasLocalSocket === true ? consoles.meter(measured) : measured;
+    const hasConsole = options.console || extras.hasLocalSocket === true;
+    const meters = hasConsole ? consoles.portMeters(metrics?.portMeters) : metrics?.portMeters;
+    return meters === undefined ? wrapped : meterPorts(wrapped, meters);
   };
   const { onHazard = warn, clusterId } = extras;
   const clientCaFile = extras.allowsSharedCa === true ? undefined : options.clientTls?.trustedCaFile;

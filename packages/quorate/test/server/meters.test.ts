@@ -3,6 +3,7 @@ import type { NodeStatus } from "@quorate/raft";
 import type { Ports } from "@quorate/raft/runtime";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { LeaderWatch } from "../../src/server/leader-watch.js";
+import { meterPorts } from "../../src/server/metrics/metered-ports.js";
 import { type MeteredServer, ServerMetrics } from "../../src/server/metrics/server-metrics.js";
 import { TestStore } from "../store/harness.js";
 
@@ -16,7 +17,7 @@ function open() {
 test("a heartbeat is late if a leader has sent a connected peer nothing for two intervals", () => {
   const { now, leaders, metrics } = open();
   let isConnected = true;
-  const { transport } = metrics.meter({ disk: {}, transport: { send: () => isConnected } } as unknown as Ports);
+  const { transport } = meterPorts({ disk: {}, transport: { send: () => isConnected } } as unknown as Ports, metrics.portMeters);
   const sendAt = (ms: number): number => {
     now.mockReturnValue(ms);
     transport.send("b", "main", new Uint8Array(1));

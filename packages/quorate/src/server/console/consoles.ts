@@ -2,20 +2,18 @@
  * Decides where a member's console is served. With the option `console`, it is on the client port from the start. Otherwise it is
  * only on an embedded member's local socket, and is not loaded until that socket is first used.
  */
-import type { Ports } from "@quorate/raft/runtime";
 import type { Pipeline } from "../../api/pipeline/pipeline.js";
 import type { HttpRoute } from "../../transport/http/route.js";
-import { meterPorts, type PeerTraffic } from "../metrics/metered-ports.js";
+import type { PortMeters } from "../metrics/metered-ports.js";
 import type { ServerOptions } from "../options/table.js";
 import type { ConsoleHost, WebConsole } from "./console.js";
 
-type Host = Omit<ConsoleHost, "traffic" | "startedAt">;
+type Host = Omit<ConsoleHost, "startedAt"> & { readonly traffic: PortMeters["peers"] };
 
 export class Consoles {
   readonly #options: ServerOptions;
   readonly #pipeline: Pipeline;
   readonly #host: Host;
-  readonly #traffic = new Map<string, PeerTraffic>();
   readonly #startedAt = performance.now();
   #console: WebConsole | null = null;
   #isRunning = false;
@@ -38,9 +36,13 @@ export class Consoles {
     return [...this.#pipeline.httpRoutes, ...added.map((route) => this.#pipeline.intercept(route))];
   }
 
-  /** The ports cannot be wrapped once the node runs, so they are measured even before the console is loaded. */
-  meter(ports: Ports): Ports {
-    return meterPorts(ports, { peers: this.#traffic, synced: (path, seconds) => this.#console?.synced(path, seconds) });
+  /** Adds the console to the meters of the metrics. The ports cannot be wrapped once the node runs, so this cannot wait until it is loaded. */
+  portMeters(metrics: PortMeters | undefined): PortMeters {
+    const synced: PortMeters["synced"] = (path, seconds) => {
+      metrics?.synced(path, seconds);
+      this.#console?.synced(path, seconds);
+    };
+    return { ...metrics, peers: this.#host.traffic, synced };
   }
 
   start(): void {
@@ -55,7 +57,7 @@ export class Consoles {
 
   async #load(): Promise<WebConsole> {
     const { openConsole } = await import("./console.js");
-    this.#console = openConsole(this.#options, { ...this.#host, traffic: this.#traffic, startedAt: this.#startedAt });
+    this.#console = openConsole(this.#options, { ...this.#host, startedAt: this.#startedAt });
     if (this.#isRunning) this.#console.start();
     return this.#console;
   }

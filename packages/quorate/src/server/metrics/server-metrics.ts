@@ -1,7 +1,6 @@
 /** /metrics, with the names that etcd's dashboards and alerts use (contrib/mixin). Values are collected on request. */
 import type { Alarm, NodeStatus } from "@quorate/raft";
 import { exposition, Histogram, type Labels, type Metric, NUMERIC_OPTIONS } from "@quorate/raft/internal";
-import type { Ports } from "@quorate/raft/runtime";
 import { API_VERSION, type Backend } from "../../api/index.js";
 import type { KvMachine, KvMachineOptions } from "../../store/index.js";
 import type { ServedMethod } from "../../transport/grpc/server.js";
@@ -10,7 +9,7 @@ import type { ConnectionLimit } from "../../transport/port/connection-limit.js";
 import type { HealthTally } from "../http/health.js";
 import type { LeaderWatch } from "../leader-watch.js";
 import { grpcMetrics } from "./grpc-metrics.js";
-import { meterPorts, type PeerTraffic } from "./metered-ports.js";
+import type { PeerTraffic, PortMeters } from "./metered-ports.js";
 import { PeerProbe } from "./peer-probe.js";
 import { processMetrics } from "./process-metrics.js";
 import { StoreMeter } from "./store-meter.js";
@@ -52,9 +51,9 @@ export class ServerMetrics implements HealthTally {
     this.server = server;
   }
 
-  /** Wraps the node's ports to measure them. */
-  meter(ports: Ports): Ports {
-    return meterPorts(ports, {
+  /** What `meterPorts` reports to. */
+  get portMeters(): PortMeters {
+    return {
       peers: this.#peers,
       // Like etcd, this counts a heartbeat as late after two intervals. Any message of a leader serves as one.
       sent: (before, now) => {
@@ -64,7 +63,7 @@ export class ServerMetrics implements HealthTally {
         if (path.startsWith("log/")) this.logSyncs.observe(seconds);
         else if (path.startsWith("snapshots/")) this.snapshotSyncs.observe(seconds);
       },
-    });
+    };
   }
 
   responded(healthy: boolean): void {
