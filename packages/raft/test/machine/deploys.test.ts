@@ -1,7 +1,10 @@
 /** Code runs only on the state that it was written for. The clocks are virtual. */
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type DefinedMachine, defineMachine, plainCopy, type RaftError } from "../../src/index.js";
+import { backgroundOf } from "../../src/machine/api/timing.js";
 import { createTestMachine } from "../../src/machine/testing/test-machine.js";
+import { clockOf } from "../../src/runtime/api/typed-call.js";
+import type { Clock } from "../../src/runtime/ports.js";
 import { createTestCluster } from "../../src/testing/test-cluster.js";
 import { brokenCents, cents, dollars, heldCents, type Release, withNotes } from "./bank.js";
 import { LocalLeader, restored } from "./local.js";
@@ -269,6 +272,28 @@ describe("reads of a member that is ahead", () => {
     await cluster.node("a").close();
     await cluster.advance(1000);
     expect(new Set(await Promise.all(reads))).toEqual(new Set(["migrationPending", "served"]));
+  });
+
+  test("a query that exceeds the time limit after a long wait for the migration still names the limit", async () => {
+    const { cluster, deploy } = await start(withNotes);
+    await deploy(cents, "b", "c");
+    // A test cluster turns the time limit off, in its clocks and in the wrappers of its nodes.
+    const node = backgroundOf(cluster.node("b")).node as never;
+    const clock = clockOf(node) as Clock;
+    Object.assign(clock, { stopwatch: undefined });
+    const slow = (state: object) => {
+      let time = clock.now();
+      using _ = vi.spyOn(clock, "now").mockImplementation(() => (time += 1000));
+      for (let step = 0; step < 1_000_000; step += 1) Reflect.get(state, "deposits");
+    };
+    const failed = cents
+      .client(node)
+      .read(slow, { timeoutMs: 3000 })
+      .catch((error: unknown) => error);
+    await cluster.advance(2000);
+    await cluster.node("a").close();
+    await cluster.advance(1000);
+    expect(await failed).toMatchObject({ code: "timeout", retry: "never", message: expect.stringContaining("timeLimitMs") });
   });
 });
 

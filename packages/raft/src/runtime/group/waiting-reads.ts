@@ -28,8 +28,8 @@ export function submitWaitingQuery<Machine extends StateMachine, T>(
     let isOver = false;
     const finish: typeof settle = (error, result) => {
       isOver = true;
-      // The usual advice on a timeout would be wrong for a repetition that had little time left.
-      if (error?.code === "timeout" && 2 * micros(leftMs) < micros(timeoutMs))
+      // If the retry had little time left, blame the migration, and not a missing majority. Other timeouts do not invite a retry here.
+      if (error?.code === "timeout" && error.retry === "now" && 2 * micros(leftMs) < micros(timeoutMs))
         return settle(new RaftError("timeout", SPENT_WAITING, PENDING), null);
       if (error?.reason !== "migrationPending") return settle(error, result);
       giveUp = awaitMigration(node, expiresAt, error, (failure) =>

@@ -28,7 +28,7 @@ class Deploys {
     this.random = new SeededRandom(seed, 1);
     const each = (host: string) => ({ stateMachine: this.releases.get(host) as never });
     this.fleet = new Fleet(HOSTS.join(""), GROUPS.length, { seed, each, options: { balanceLeaders: true } });
-    // Timers follow the wall clock. With the real one, a seed's run would depend on the speed of the machine.
+    // The machine's timers use `Date.now()`. Mock it, so that a seed's run does not depend on the computer's speed.
     const wallClock = vi.spyOn(Date, "now").mockImplementation(() => Math.round(Date.UTC(2030, 0) + this.fleet.now * 1000));
     onTestFinished(() => wallClock.mockRestore());
     for (const host of HOSTS) this.#startClients(host);

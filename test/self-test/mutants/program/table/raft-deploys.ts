@@ -97,6 +97,18 @@ export const DEPLOYS: readonly Mutant[] = [
       find: "2 * reads.count >= options.maxPendingReads",
       replace: "reads.count > options.maxPendingReads",
     },
+    {
+      id: "VD21",
+      title: "a read that times out just after a migration blames a missing majority",
+      find: "2 * micros(leftMs) < micros(timeoutMs)",
+      replace: "micros(leftMs) > micros(timeoutMs)",
+    },
+    {
+      id: "VD22",
+      title: "a query that exceeds the time limit after a migration is told to try again",
+      find: 'error.retry === "now"',
+      replace: 'error.retry !== "elsewhere"',
+    },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/leader.ts", "machine/deploys", [
     {

@@ -358,6 +358,20 @@ export const GROUPS: readonly Mutant[] = [
       find: "if (newest === undefined || start <= older) {",
       replace: "if (newest === undefined || start <= newest.position.index) {",
     },
+    {
+      id: "GR62",
+      title: "a throttled copy counts its wait for other groups as work",
+      find: "throttle?.begin();",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/throttle.ts", "runtime/throttle", [
+    {
+      id: "GR63",
+      title: "urgent work lengthens the next pause",
+      find: "if (this.#isUrgent()) this.#workedMicros = 0;",
+      replace: "if (this.#isUrgent()) return next();",
+    },
   ]),
   ...bugsIn("packages/raft/src/runtime/log/open-log.ts", "runtime/host/shared-log", [
     {
