@@ -1,8 +1,8 @@
 /**
  * An intrusive doubly linked list, for requests in flight. It allocates nothing per element, and removes any element in constant time.
  *
- * A `Set` would keep requests alive after they have ended. V8 links each outgrown hash table to its successor, so once one table has
- * reached the old space, every later one follows with all its elements, and only a major collection frees them.
+ * A `Set` would keep requests alive after they have ended. V8 links each replaced hash table to its successor. Once one table is in
+ * the old space, all later ones are promoted with their elements, and only a major collection frees them.
  */
 
 /** An element is in at most one list. */
@@ -57,7 +57,7 @@ export class LinkedList<T extends Linked<T>> {
     while (this.#first !== null) this.remove(this.#first);
   }
 
-  /** For a loop that changes the list. It skips the elements that are removed before their turn, and those that are added. */
+  /** Iterates over a copy, so the loop may modify the list. Elements that are removed or added in the meantime are skipped. */
   *remaining(): Generator<T> {
     for (const element of [...this]) if (this.has(element)) yield element;
   }

@@ -81,7 +81,7 @@ const error = optional(
   }),
 );
 
-// Every routed command has a call and a reply. They are written out, because `struct` looks up each field by name, which is slower.
+// These two layouts are handwritten because every routed command uses them, and `struct` is slower: it looks up each field by name.
 
 const routedCall: Field<RoutedCall> = {
   write(writer, { requestId, timeout, request }) {

@@ -340,7 +340,7 @@ function forget(session: Session, lowestWaiting: number): Executed[] {
     for (let sequence = session.lowestWaiting; sequence < lowestWaiting; sequence += 1) drop(sequence);
   else for (const sequence of [...executed.keys()]) if (sequence < lowestWaiting) drop(sequence);
   session.lowestWaiting = lowestWaiting;
-  // An old Map would keep the results alive after they are deleted (../../linked-list.ts).
+  // Replace the empty Map: once it is in V8's old space, it keeps deleted results alive (see ../../linked-list.ts).
   if (executed.size === 0) session.executed = new Map();
   return freed;
 }

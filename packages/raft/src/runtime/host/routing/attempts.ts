@@ -19,7 +19,7 @@ export interface AttemptOwner {
   lost(attempt: Attempt, wasSent: boolean): void;
 }
 
-/** It must not be an object literal, for the reason that `Proposal` gives. */
+/** A request to another host that awaits its reply. This is a class to avoid pretenuring (see `Proposal`). */
 export class Attempt {
   /** Null once withdrawn, because V8 keeps the values of a `Map` alive for long after they are deleted (../../linked-list.ts). */
   owner: AttemptOwner | null;
@@ -118,8 +118,10 @@ export class Attempts {
   }
 
   #lose(host: MemberId, isLost: (attempt: Attempt) => boolean): void {
-    for (const attempt of this.#byHost.get(host)?.attempts.values() ?? [])
-      if (isLost(attempt)) attempt.owner?.lost(attempt, this.withdraw(attempt));
+    for (const attempt of this.#byHost.get(host)?.attempts.values() ?? []) {
+      const { owner } = attempt;
+      if (isLost(attempt)) owner?.lost(attempt, this.withdraw(attempt));
+    }
   }
 
   #acknowledge(host: MemberId): void {

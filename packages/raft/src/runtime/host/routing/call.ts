@@ -109,7 +109,7 @@ export class Call implements AttemptOwner, Linked<Call> {
   #obstacles: Map<string, string> | null = null;
   /** Why the locator has found no voter. */
   #notLocated: string | null = null;
-  /** Most commands need none: the local replica has its own timer, and another host replies long before the deadline. */
+  /** Most commands never need this timer: the local replica has its own timer, and another host replies long before the deadline. */
   #deadline: Timer | null = null;
   /** Ends a pause, or the patience with an attempt. */
   #step: Timer | null = null;
@@ -305,6 +305,8 @@ export class Call implements AttemptOwner, Linked<Call> {
 
   #moveOn(host: MemberId, obstacle: string): void {
     this.#note(memberName(host), obstacle);
+    // Unlike that of the local replica, this call's own timeout names the obstacles.
+    this.#startDeadline();
     this.#tried = new Set(this.#tried).add(host);
     this.#next(this.record as GroupRecord, this.#parts.root.clock.now());
   }
@@ -335,7 +337,7 @@ export class Call implements AttemptOwner, Linked<Call> {
     this.#step.start(delay, then);
   }
 
-  /** Called once per heartbeat interval. A command on another host gets its timer only when its deadline is two intervals away. */
+  /** Called after each send and once per heartbeat interval. Starts a remote command's timer once its deadline is two intervals away. */
   watchDeadline(now: Micros): void {
     const lead = 2 * this.#parts.root.options.heartbeatIntervalMs * 1000;
     if (this.#remote !== null && this.#expiresAt - now <= lead) this.#startDeadline();

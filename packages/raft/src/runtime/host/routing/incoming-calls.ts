@@ -72,7 +72,7 @@ export class IncomingCalls {
   }
 }
 
-/** Where a reply goes, and until when somebody may wait for it. */
+/** Where a reply goes, and until when somebody may wait for it. This is a class to avoid pretenuring (see `Proposal`). */
 class Asker {
   readonly from: MemberId;
   readonly hello: Hello;

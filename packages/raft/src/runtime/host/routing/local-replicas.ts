@@ -26,7 +26,7 @@ export type Reply = (error: RaftError | null, result: ProposeResult | null) => v
 /** A command of this host may not be encoded yet. */
 export type ServedRequest = Omit<RoutedRequest, "message"> & { readonly message: Command };
 
-/** A request in progress. It must not refer to an object literal, for the reason that `Proposal` gives. */
+/** A request in progress. It copies the request's fields, so that the request literal can die young (see `Proposal`). */
 export class Serving implements Linked<Serving> {
   readonly group: number;
   readonly operation: RoutedRequest["operation"];
