@@ -396,14 +396,19 @@ describe("a watch", () => {
   });
 
   it("never goes back when it moves to a replica that lags", async () => {
-    const world = new Shops({ each: (host) => (host === "a" ? { priority: 9 } : {}) });
+    const count = vi.fn<typeof QUERIES.count>(QUERIES.count);
+    const options = { stateMachine: define({ queries: { ...QUERIES, count } }) as never };
+    const world = new Shops({ options, each: (host) => (host === "a" ? { priority: 9 } : {}) });
     await world.settled(world.shop("e").order("anvil"));
     const heal = world.cut("b", "ac");
     const watch = world.watch("e");
     await world.settled(world.shop("e").order("rocket"));
     await world.pass(100);
     world.cut("e", "ac");
+    count.mockClear();
     await world.pass(5000);
+    // The caller's host would discard an older result too, but would ask again without a pause.
+    expect(count).not.toHaveReturnedWith(1);
     heal();
     await world.pass(3000);
     await world.settled(world.shop("d").order("magnet"));
