@@ -36,7 +36,7 @@ export class Consoles {
     return [...this.#pipeline.httpRoutes, ...added.map((route) => this.#pipeline.intercept(route))];
   }
 
-  /** Adds the console to the meters of the metrics. The ports cannot be wrapped once the node runs, so this cannot wait until it is loaded. */
+  /** Reports to both the metrics and the console. Ports cannot be wrapped once the node runs, so metering starts before the console loads. */
   portMeters(metrics: PortMeters | undefined): PortMeters {
     const synced: PortMeters["synced"] = (path, seconds) => {
       metrics?.synced(path, seconds);

@@ -51,7 +51,7 @@ export class ServerMetrics implements HealthTally {
     this.server = server;
   }
 
-  /** What `meterPorts` reports to. */
+  /** The callbacks and the traffic map to pass to `meterPorts`. */
   get portMeters(): PortMeters {
     return {
       peers: this.#peers,

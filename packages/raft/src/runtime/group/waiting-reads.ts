@@ -28,7 +28,8 @@ export function submitWaitingQuery<Machine extends StateMachine, T>(
     let isOver = false;
     const finish: typeof settle = (error, result) => {
       isOver = true;
-      // If the retry had little time left, blame the migration, and not a missing majority. Other timeouts do not invite a retry here.
+      // If the second attempt had little time left, blame the migration rather than a missing majority. A query that exceeded its time
+      // limit, or a read on a non-member, keeps its own error.
       if (error?.code === "timeout" && error.retry === "now" && 2 * micros(leftMs) < micros(timeoutMs))
         return settle(new RaftError("timeout", SPENT_WAITING, PENDING), null);
       if (error?.reason !== "migrationPending") return settle(error, result);

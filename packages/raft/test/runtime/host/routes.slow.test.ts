@@ -407,7 +407,7 @@ describe("a watch", () => {
     world.cut("e", "ac");
     count.mockClear();
     await world.pass(5000);
-    // The caller's host would discard an older result too, but would ask again without a pause.
+    // The caller's host would discard a stale result anyway, but would then retry in a tight loop.
     expect(count).not.toHaveReturnedWith(1);
     heal();
     await world.pass(3000);

@@ -305,8 +305,6 @@ export class Call implements AttemptOwner, Linked<Call> {
 
   #moveOn(host: MemberId, obstacle: string): void {
     this.#note(memberName(host), obstacle);
-    // Unlike that of the local replica, this call's own timeout names the obstacles.
-    this.#startDeadline();
     this.#tried = new Set(this.#tried).add(host);
     this.#next(this.record as GroupRecord, this.#parts.root.clock.now());
   }
@@ -337,7 +335,7 @@ export class Call implements AttemptOwner, Linked<Call> {
     this.#step.start(delay, then);
   }
 
-  /** Called after each send and once per heartbeat interval. Starts a remote command's timer once its deadline is two intervals away. */
+  /** Called after each send and once per heartbeat interval. Starts a remote command's timer once its deadline is at most two intervals away. */
   watchDeadline(now: Micros): void {
     const lead = 2 * this.#parts.root.options.heartbeatIntervalMs * 1000;
     if (this.#remote !== null && this.#expiresAt - now <= lead) this.#startDeadline();

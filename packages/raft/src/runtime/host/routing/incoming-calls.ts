@@ -72,7 +72,7 @@ export class IncomingCalls {
   }
 }
 
-/** Where a reply goes, and until when somebody may wait for it. This is a class to avoid pretenuring (see `Proposal`). */
+/** Where to send a reply, and when the caller stops waiting for it. This is a class to avoid pretenuring (see `Proposal`). */
 class Asker {
   readonly from: MemberId;
   readonly hello: Hello;
