@@ -76,6 +76,7 @@ export function detachedClock(clock: Clock): Clock {
   return {
     ...overriding(clock, {}),
     contexts: ASYNC_CONTEXTS,
+    now: () => clock.now(),
     setTimer: (at, callback) => background.runInAsyncScope(() => clock.setTimer(at, callback)),
     setImmediate: (callback) => background.runInAsyncScope(() => clock.setImmediate(callback)),
   };
