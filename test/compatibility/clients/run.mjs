@@ -12,9 +12,9 @@ const NODE_CLIENT = "1.1.2";
 const NODE_COMMIT = "a974833ddcc5648cc0a24fcf6854657fdf7a4d5b";
 const PYTHON_CLIENT = "0.12.0";
 const RUST_CLIENT = "0.19.0";
-// Older ones than today's: the client's messages and its tests need them.
+// The client needs these old versions of protobuf and tenacity.
 const PYTHON_PACKAGES =
-  "protobuf==3.20.3 grpcio==1.86.1 tenacity==6.3.1 six==1.17.0 pytest==7.4.4 mock==5.2.0 hypothesis==5.49.0".split(" ");
+  "protobuf==3.20.3 grpcio==1.86.1 tenacity==6.3.1 six==1.17.0 pytest==9.2.0 mock==5.2.0 hypothesis==6.179.0".split(" ");
 const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "quorate", "clients");
 const AS_ROOT = process.getuid?.() === 0 ? [] : ["--user", "--map-root-user"];
 const SPACES = [...AS_ROOT, "--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
