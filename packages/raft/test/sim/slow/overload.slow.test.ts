@@ -16,8 +16,6 @@ interface Overload extends Scenario {
   /** Runs ten seconds into the overload. */
   readonly during?: Script;
   readonly elects?: boolean;
-  /** The work that may end with an unknown outcome in the first 20 s. Default 2. */
-  readonly onsetSeconds?: number;
   /** How long the backlog may take to drain afterwards. Default 7. */
   readonly drainSeconds?: number;
 }
@@ -30,7 +28,8 @@ function overload(given: Overload): void {
   load.offer(rate, 10);
   given.during?.(world);
   load.offer(rate, 10);
-  expect(load.outcomes.unknown / capacity).toBeLessThan(given.onsetSeconds ?? 2);
+  // The work, in seconds, that has ended with an unknown outcome while the overload began.
+  expect(load.outcomes.unknown / capacity).toBeLessThan(2);
   for (const node of [leader, follower]) {
     cluster.write(urgent, node, [URGENT_CALLER], 10, 500);
     cluster.read(reads, node, 500);
@@ -103,8 +102,7 @@ testScenarios<Overload>(overload, {
   "a busy application": { commandMicros: 2500, before: ({ cluster }) => cluster.shareThreads(20, 8) },
   "a full link": { ...CROWDED_LINK, bytes: 10_000 },
   "ten groups on a slow link": { groups: "0123456789".split(""), mbit: 2, roundTripMs: 20, commandMicros: 0, bytes: 2000 },
-  // The speed of a link shows only once it is full.
-  "large changes": { ...CROWDED_LINK, onsetSeconds: 4, changeBytes: 10_000, kinds: ["versioned"] },
+  "large changes": { ...CROWDED_LINK, changeBytes: 10_000, kinds: ["versioned"], isAlwaysRun: true },
   "apply without steps": { kinds: ["blocking"], isAlwaysRun: true },
   "a fixed cost per batch": { batchMicros: 50_000, kinds: ["classic"] },
   "one slow follower": {

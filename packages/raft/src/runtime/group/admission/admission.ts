@@ -181,6 +181,7 @@ export class Admission {
   endTurn(now: Micros): void {
     const { raft, meter } = this.#parts;
     this.flights.applied(raft.lastApplied, now, this.#completed);
+    if (this.flights.newest !== null) meter.reviewRound(now);
     meter.timeCommits(this.flights.newest !== null, now);
   }
 

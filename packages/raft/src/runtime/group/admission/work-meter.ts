@@ -18,8 +18,17 @@ import type { Flight } from "./flights.js";
 
 /** A link of 2 Mbit/s. A delay that the bytes cannot explain even there has another cause, which fewer commands would not remove. */
 const SLOW_MICROS_PER_BYTE = 4;
+/** A round can take seconds once a link is full, and the commands would have no limit meanwhile. It is therefore measured this often. */
+const INTERIM_MICROS = 500_000;
 /** The share of the time that may be lost by splitting a backlog into batches. */
 const MAX_OVERHEAD = 0.1;
+
+/** The totals when a round began. A round is the flight of one batch, and rounds do not overlap. */
+interface Round {
+  readonly start: Micros;
+  readonly commands: number;
+  readonly bytes: number;
+}
 
 export class WorkMeter {
   readonly #raft: Raft;
@@ -31,8 +40,8 @@ export class WorkMeter {
   readonly run = new CostEstimate();
   #batches = 0;
   #commands = 0;
-  /** The totals when the current round began. A round is the flight of one batch, and rounds do not overlap. */
-  #round: { readonly start: Micros; readonly commands: number; readonly bytes: number } | null = null;
+  #round: Round | null = null;
+  #linkMeasuredAt: Micros = 0;
   #minRtt: Micros = Number.POSITIVE_INFINITY;
   readonly #recent = { at: 0, own: 0, all: 0 };
   #own = 0;
@@ -107,9 +116,7 @@ export class WorkMeter {
     this.#own += commands;
     this.#minRtt = Math.min(this.#minRtt, now - sentAt);
     if (round === null || sentAt < round.start) return false;
-    const slowMicros = (this.#host.appliedBytes - round.bytes) * SLOW_MICROS_PER_BYTE;
-    const linkMicros = Math.min(now - sentAt - this.#minRtt, slowMicros);
-    this.#link.add(this.#commands - round.commands, linkMicros, now);
+    this.#measureLink(round, sentAt, now);
     const recent = this.#recent;
     const weight = weightAfter(now - recent.at);
     recent.own = weight * recent.own + this.#own;
@@ -120,6 +127,20 @@ export class WorkMeter {
     this.#commands = 0;
     this.#round = null;
     return true;
+  }
+
+  /** Measures a long round from its start until now. Commands are applied in bursts, so a part of it could show any cost. */
+  reviewRound(now: Micros): void {
+    const round = this.#round;
+    if (round === null || this.#commands === round.commands) return;
+    if (now - Math.max(round.start + this.#minRtt, this.#linkMeasuredAt) >= INTERIM_MICROS)
+      this.#measureLink(round, round.start, now);
+  }
+
+  #measureLink(round: Round, sentAt: Micros, now: Micros): void {
+    const slowMicros = (this.#host.appliedBytes - round.bytes) * SLOW_MICROS_PER_BYTE;
+    this.#link.add(this.#commands - round.commands, Math.min(now - sentAt - this.#minRtt, slowMicros), now);
+    this.#linkMeasuredAt = now;
   }
 
   /** Times one entry after another, from its append until it is committed and stored. */
