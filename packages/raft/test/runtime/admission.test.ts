@@ -1,6 +1,6 @@
 /** The parts of overload control, including the worked examples in their comments. sim/slow tests them together. */
 import fc from "fast-check";
-import { expect, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { ByteWindow } from "../../src/runtime/group/admission/byte-window.js";
 import { CommandLimit } from "../../src/runtime/group/admission/command-limit.js";
 import { CostEstimate, FixedCostEstimate, likely, ZERO_COST } from "../../src/runtime/group/admission/cost.js";
@@ -47,13 +47,41 @@ test("the commit wait includes a slow sync in full, even if the bytes in flight 
   const raft = { lastLogIndex: 1, commitIndex: 0, durableIndex: 0 };
   const meter = new WorkMeter(raft as never, { appliedBytes: 0 });
   meter.completed({ commands: 1, sentAt: 0 } as never, 1000);
-  meter.sent(SECOND);
+  meter.sent(SECOND, true);
   meter.timeCommits(true, SECOND);
   Object.assign(raft, { commitIndex: 1, durableIndex: 1 });
   meter.applied([{ data: new Uint8Array(100_000) }] as never, 1, 1.3 * SECOND, 1.3 * SECOND);
   meter.completed({ commands: 1, sentAt: SECOND } as never, 1.3 * SECOND);
   meter.timeCommits(false, 1.3 * SECOND);
   expect(meter.commitWait).toBe(0.3 * SECOND);
+});
+
+describe("an unfinished round", () => {
+  /** Its batch is sent after a second, and ten commands of 10 KB are applied at each of these times. It ends with the last. */
+  function provenCost(applyingMs: readonly number[], before?: (meter: WorkMeter) => void): number {
+    const meter = new WorkMeter({} as never, { appliedBytes: 0 });
+    meter.completed({ commands: 1, sentAt: 0 } as never, 1000);
+    before?.(meter);
+    meter.sent(SECOND, true);
+    for (let ms = 1000; ms <= Math.max(...applyingMs); ms += 100) {
+      if (applyingMs.includes(ms)) meter.applied([{ data: new Uint8Array(100_000) }] as never, 10, ms * 1000, ms * 1000);
+      if (ms < Math.max(...applyingMs)) meter.measureUnfinishedRound(ms * 1000);
+      else meter.completed({ commands: 1, sentAt: SECOND } as never, ms * 1000);
+    }
+    return meter.cost.proven;
+  }
+
+  test("proves the cost of a link that keeps delivering", () => {
+    expect(provenCost([1600, 2200, 2300])).toBeGreaterThan(20_000);
+  });
+
+  test("proves nothing by one stall", () => {
+    expect(provenCost([1100, 4000, 4100])).toBe(0);
+  });
+
+  test("does not include the time since a batch that was refused", () => {
+    expect(provenCost([1100, 1700], (meter) => meter.sent(2000, true))).toBe(0);
+  });
 });
 
 test("a cost counts once two periods have shown it, and until a long run of entries disproves it", () => {

@@ -28,7 +28,7 @@ function overload(given: Overload): void {
   load.offer(rate, 10);
   given.during?.(world);
   load.offer(rate, 10);
-  // The work, in seconds, that has ended with an unknown outcome while the overload began.
+  // At the onset of the overload, less than two seconds of work may end with an unknown outcome.
   expect(load.outcomes.unknown / capacity).toBeLessThan(2);
   for (const node of [leader, follower]) {
     cluster.write(urgent, node, [URGENT_CALLER], 10, 500);

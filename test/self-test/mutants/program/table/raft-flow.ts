@@ -85,9 +85,23 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "OV08",
       title: "slow disks are mistaken for an overload",
-      find: "Math.min(now - sentAt - this.#minRtt, slowMicros)",
-      replace: "now - sentAt",
+      find: "Math.min(now - since - this.#minRtt, slowMicros)",
+      replace: "now - since",
       caughtBy: { file: "sim/slow/within-capacity", test: "slow disks" },
+    },
+    {
+      id: "OV09",
+      title: "a full link is measured only when a batch has passed it",
+      find: "const INTERIM_MICROS = 500_000;",
+      replace: "const INTERIM_MICROS = 500_000_000;",
+      caughtBy: { file: "sim/slow/overload", test: "large changes" },
+    },
+    {
+      id: "OV10",
+      title: "one stall proves that the link is full",
+      find: "round === null || !hasApplied ||",
+      replace: "round === null || (hasApplied && now < 0) ||",
+      caughtBy: { file: "runtime/admission", test: "one stall" },
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/sessions/client-session.ts", "sim/slow/overload", [

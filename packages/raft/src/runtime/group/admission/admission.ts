@@ -172,16 +172,16 @@ export class Admission {
       for (const { caller } of light) if (!isUrgent(caller)) lightCommands += 1;
       batch = batch.concat(light);
     }
+    meter.sent(now, this.flights.newest === null);
     this.flights.sent(id, batch.length, bytes, now, lightCommands);
-    meter.sent(now);
     return batch;
   }
 
-  /** Measures the batches that have been applied, and frees their space. */
+  /** Measures the batches in flight, and frees the space of those that have been applied. */
   endTurn(now: Micros): void {
     const { raft, meter } = this.#parts;
     this.flights.applied(raft.lastApplied, now, this.#completed);
-    if (this.flights.newest !== null) meter.reviewRound(now);
+    if (this.flights.newest?.isSuspectedLost === false) meter.measureUnfinishedRound(now);
     meter.timeCommits(this.flights.newest !== null, now);
   }
 

@@ -7,6 +7,8 @@
  *
  *   commit wait = max(time to commit and store an entry + fixed time of a batch, minimum RTT)
  *
+ * While a round is unfinished, the time since its start stands in for the latency.
+ *
  * For example, if batches of 10 and 30 commands take 200 and 360 ms to apply, a command costs 8 ms, and the other 120 ms count as
  * commit wait. The times include the turns that other groups and the application take in between. The costs outlive a term.
  */
@@ -18,16 +20,17 @@ import type { Flight } from "./flights.js";
 
 /** A link of 2 Mbit/s. A delay that the bytes cannot explain even there has another cause, which fewer commands would not remove. */
 const SLOW_MICROS_PER_BYTE = 4;
-/** A round can take seconds once a link is full, and the commands would have no limit meanwhile. It is therefore measured this often. */
+/** The interval between samples of an unfinished round. On a full link, a round can take seconds, and commands would have no limit until then. */
 const INTERIM_MICROS = 500_000;
 /** The share of the time that may be lost by splitting a backlog into batches. */
 const MAX_OVERHEAD = 0.1;
 
-/** The totals when a round began. A round is the flight of one batch, and rounds do not overlap. */
+/** The totals at the start of a round. A round lasts from sending a batch until it or a later one is applied. Rounds do not overlap. */
 interface Round {
   readonly start: Micros;
   readonly commands: number;
   readonly bytes: number;
+  nextSampleAt: Micros;
 }
 
 export class WorkMeter {
@@ -41,7 +44,7 @@ export class WorkMeter {
   #batches = 0;
   #commands = 0;
   #round: Round | null = null;
-  #linkMeasuredAt: Micros = 0;
+  #hasApplied = false;
   #minRtt: Micros = Number.POSITIVE_INFINITY;
   readonly #recent = { at: 0, own: 0, all: 0 };
   #own = 0;
@@ -94,6 +97,7 @@ export class WorkMeter {
     this.#apply.active(start);
     this.run.active(start);
     this.#batches++;
+    this.#hasApplied = true;
     this.#commands += commands;
     this.#fixed.add(commands, now - start, now);
     this.#apply.add(commands, Math.max(0, now - start - this.#fixed.micros), now);
@@ -106,8 +110,10 @@ export class WorkMeter {
     this.#minRtt = Number.POSITIVE_INFINITY;
   }
 
-  sent(now: Micros): void {
-    this.#round ??= { start: now, commands: this.#commands, bytes: this.#host.appliedBytes };
+  /** If this is the only batch in flight, that of an unfinished round was refused or lost. */
+  sent(now: Micros, isOnlyFlight: boolean): void {
+    if (this.#round === null || isOnlyFlight)
+      this.#round = { start: now, commands: this.#commands, bytes: this.#host.appliedBytes, nextSampleAt: now };
   }
 
   /** Returns true if the batch has ended a round. */
@@ -129,18 +135,23 @@ export class WorkMeter {
     return true;
   }
 
-  /** Measures a long round from its start until now. Commands are applied in bursts, so a part of it could show any cost. */
-  reviewRound(now: Micros): void {
-    const round = this.#round;
-    if (round === null || this.#commands === round.commands) return;
-    if (now - Math.max(round.start + this.#minRtt, this.#linkMeasuredAt) >= INTERIM_MICROS)
-      this.#measureLink(round, round.start, now);
+  /**
+   * Called after each turn with a batch in flight. A full link keeps delivering, whereas a stall must not prove a cost by being sampled
+   * again and again. Each sample covers the whole round so far, because commands are applied in bursts, which would distort a shorter
+   * interval. Nothing is sampled until a first batch has shown the RTT.
+   */
+  measureUnfinishedRound(now: Micros): void {
+    const [round, hasApplied] = [this.#round, this.#hasApplied];
+    this.#hasApplied = false;
+    if (round === null || !hasApplied || now - round.start - this.#minRtt < INTERIM_MICROS) return;
+    this.#measureLink(round, round.start, now);
   }
 
-  #measureLink(round: Round, sentAt: Micros, now: Micros): void {
+  #measureLink(round: Round, since: Micros, now: Micros): void {
+    if (now < round.nextSampleAt) return;
+    round.nextSampleAt = now + INTERIM_MICROS;
     const slowMicros = (this.#host.appliedBytes - round.bytes) * SLOW_MICROS_PER_BYTE;
-    this.#link.add(this.#commands - round.commands, Math.min(now - sentAt - this.#minRtt, slowMicros), now);
-    this.#linkMeasuredAt = now;
+    this.#link.add(this.#commands - round.commands, Math.min(now - since - this.#minRtt, slowMicros), now);
   }
 
   /** Times one entry after another, from its append until it is committed and stored. */
