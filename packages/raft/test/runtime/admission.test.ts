@@ -72,7 +72,7 @@ describe("an unfinished round", () => {
   }
 
   test("proves the cost of a link that keeps delivering", () => {
-    expect(provenCost([1600, 2200, 2300])).toBeGreaterThan(20_000);
+    expect(provenCost([2100, 3200, 3300])).toBeGreaterThan(20_000);
   });
 
   test("proves nothing by one stall", () => {
@@ -80,7 +80,7 @@ describe("an unfinished round", () => {
   });
 
   test("does not include the time since a batch that was refused", () => {
-    expect(provenCost([1100, 1700], (meter) => meter.sent(2000, true))).toBe(0);
+    expect(provenCost([1100, 2200], (meter) => meter.sent(2000, true))).toBe(0);
   });
 });
 

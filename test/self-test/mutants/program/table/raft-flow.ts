@@ -92,8 +92,8 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "OV09",
       title: "a full link is measured only when a batch has passed it",
-      find: "const INTERIM_MICROS = 500_000;",
-      replace: "const INTERIM_MICROS = 500_000_000;",
+      find: "const INTERIM_MICROS = 1_000_000;",
+      replace: "const INTERIM_MICROS = 1_000_000_000;",
       caughtBy: { file: "sim/slow/overload", test: "large changes" },
     },
     {

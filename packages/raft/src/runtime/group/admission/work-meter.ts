@@ -20,8 +20,11 @@ import type { Flight } from "./flights.js";
 
 /** A link of 2 Mbit/s. A delay that the bytes cannot explain even there has another cause, which fewer commands would not remove. */
 const SLOW_MICROS_PER_BYTE = 4;
-/** The interval between samples of an unfinished round. On a full link, a round can take seconds, and commands would have no limit until then. */
-const INTERIM_MICROS = 500_000;
+/**
+ * The interval between samples of an unfinished round. On a full link, a round can take seconds, and commands would have no limit until
+ * then. With a shorter interval, slow disks would be mistaken for a full link.
+ */
+const INTERIM_MICROS = 1_000_000;
 /** The share of the time that may be lost by splitting a backlog into batches. */
 const MAX_OVERHEAD = 0.1;
 
