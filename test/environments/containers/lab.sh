@@ -33,7 +33,10 @@ prepare() {
     mv "$cache/partial" "$cache/base"
   fi
   [ -d "$cache/coredns" ] || quietly micromamba create -y -p "$cache/coredns" -c conda-forge coredns
-  [ -e "$cache/node-26" ] || quietly micromamba create -y -p "$cache/node-26" -c conda-forge nodejs=26
+  if [[ $("$cache/node/bin/node" --version 2>/dev/null) != v26.* ]]; then
+    rm -rf "$cache/node"
+    quietly micromamba create -y -p "$cache/node" -c conda-forge nodejs=26
+  fi
   [ -e "$cache/kube" ] || quietly micromamba create -y -p "$cache/kube" -c conda-forge kubernetes-{server,node,client}=1.34
   if [ "$(stat -c %u "$cache/tools")" = 0 ]; then
     mkdir -p "$cache"/tools/{lab,opt/{node,kube,coredns,base,suite,deploy,installed,npm-cache}}
@@ -42,7 +45,7 @@ prepare() {
     chown -hR $shift_ids:$shift_ids "$cache/base"
   fi
 
-  export PATH=$cache/node-26/bin:$PATH
+  export PATH=$cache/node/bin:$PATH
   rm -rf "$cache"/{deploy,installed,npm-cache,suite}
   # The lab's user may be unable to enter the repository.
   mkdir "$cache/suite"
