@@ -10,11 +10,23 @@ import { CLI } from "@quorate/test-support";
 
 const NODE_CLIENT = "1.1.2";
 const NODE_COMMIT = "a974833ddcc5648cc0a24fcf6854657fdf7a4d5b";
+/** The version that the client locks does not start on Node.js 26. */
+const MOCHA = "mocha@12.0.3";
+/** @grpc/grpc-js sends an IP address as the TLS server name, which Node.js 26 refuses. */
+const WITH_SERVER_NAME = `const http2 = require("node:http2");
+const { connect } = http2;
+http2.connect = (authority, options) => connect(authority, { ...options, servername: "etcd0.localhost" });
+`;
 const PYTHON_CLIENT = "0.12.0";
 const RUST_CLIENT = "0.19.0";
 // The client needs these old versions of protobuf and tenacity.
 const PYTHON_PACKAGES =
   "protobuf==3.20.3 grpcio==1.86.1 tenacity==6.3.1 six==1.17.0 pytest==9.2.0 mock==5.2.0 hypothesis==6.179.0".split(" ");
+/** The tests share a fixture between generated inputs, which hypothesis now refuses by default. */
+const PYTHON_SETTINGS = `from hypothesis import HealthCheck, settings
+settings.register_profile("shared", suppress_health_check=[HealthCheck.function_scoped_fixture])
+settings.load_profile("shared")
+`;
 const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "quorate", "clients");
 const AS_ROOT = process.getuid?.() === 0 ? [] : ["--user", "--map-root-user"];
 const SPACES = [...AS_ROOT, "--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
@@ -46,23 +58,26 @@ const SUITES = {
       run("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"], folder);
       run("npm", ["run", "build:ts"], folder);
     }
+    run("npm", ["install", "--no-save", "--ignore-scripts", "--no-audit", "--no-fund", MOCHA], folder);
+    writeFileSync(join(folder, "server-name.cjs"), WITH_SERVER_NAME);
     // The certificates in the repository expire in 2027, so they are replaced.
     const certs = join(folder, "src/test/certs");
     const tls = { cert: join(certs, "certs/etcd0.localhost.crt"), key: join(certs, "private/etcd0.localhost.key") };
     const subject = ["-subj", "/CN=etcd0.localhost", "-addext", "subjectAltName=IP:127.0.0.1,DNS:etcd0.localhost"];
     run("openssl", ["req", "-x509", "-newkey", "rsa:2048", "-nodes", ...subject, "-out", tls.cert, "-keyout", tls.key]);
     copyFileSync(tls.cert, join(certs, "certs/ca.crt"));
-    return { size: 1, tls, tests: `cd ${folder} && node_modules/.bin/mocha --reporter tap` };
+    return { size: 1, tls, tests: `cd ${folder} && node_modules/.bin/mocha --require ./server-name.cjs --reporter tap` };
   },
   python() {
     const folder = join(cache, `etcd3-${PYTHON_CLIENT}`);
     const python = join(folder, "venv/bin/python");
     if (!existsSync(join(folder, "tests"))) {
       run("python3", ["-m", "venv", join(folder, "venv")]);
-      run(python, ["-m", "pip", "install", "-q", ...PYTHON_PACKAGES]);
       run(python, ["-m", "pip", "download", "-q", "--no-deps", "--no-binary", ":all:", `etcd3==${PYTHON_CLIENT}`]);
       run("tar", ["xzf", `etcd3-${PYTHON_CLIENT}.tar.gz`]);
     }
+    run(python, ["-m", "pip", "install", "-q", ...PYTHON_PACKAGES]);
+    writeFileSync(join(folder, "conftest.py"), PYTHON_SETTINGS);
     const tests = `PYTHONPATH=.:etcd3 TEST_ETCD_VERSION=v3.4.23 ${python} -m pytest -p no:cacheprovider -q`;
     return { size: 3, tests: `cd ${folder} && ${tests}` };
   },
@@ -107,7 +122,7 @@ function count(command, suite) {
   const script = `trap 'exit 1' INT TERM\nip link set lo up\n${startServers(command, suite)}\n${suite.tests}`;
   const env = { ...process.env, ETCDCTL_API: "3", TMPDIR: folder };
   const options = /** @type {const} */ ({ cwd: folder, encoding: "utf8", maxBuffer: 2 ** 28 });
-  const { stdout } = spawnSync("unshare", [...SPACES, "sh", "-c", script], { ...options, env });
+  const { stdout, stderr } = spawnSync("unshare", [...SPACES, "sh", "-c", script], { ...options, env });
   rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
   // The formats of pytest, cargo and TAP.
   const passed = [...stdout.matchAll(/(\d+) passed|^# pass (\d+)/gm)].reduce(
@@ -115,7 +130,7 @@ function count(command, suite) {
     0,
   );
   const failures = stdout.matchAll(/^(?:FAILED|ERROR) \S+::(\S+)|^test (\S+) \.\.\. FAILED|^not ok \d+ (.+)/gm);
-  return { passed, failed: [...failures].map(([, python, rust, node]) => python ?? rust ?? node), output: stdout };
+  return { passed, failed: [...failures].map(([, python, rust, node]) => python ?? rust ?? node), output: stdout + stderr };
 }
 
 const { only = Object.keys(SUITES).join() } = parseArgs({ options: { only: { type: "string" } } }).values;
