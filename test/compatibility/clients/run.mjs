@@ -58,7 +58,7 @@ const SUITES = {
       run("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"], folder);
       run("npm", ["run", "build:ts"], folder);
     }
-    run("npm", ["install", "--no-save", "--ignore-scripts", "--no-audit", "--no-fund", MOCHA], folder);
+    run("npm", ["install", "--no-save", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund", MOCHA], folder);
     writeFileSync(join(folder, "server-name.cjs"), WITH_SERVER_NAME);
     // The certificates in the repository expire in 2027, so they are replaced.
     const certs = join(folder, "src/test/certs");

@@ -24,6 +24,7 @@
  *   fixed cost varies widely, part of it is mistaken for a cost per command, and a burst takes extra round trips.
  * - The work in flight is sized for the mean timeout of the pending calls.
  * - A second or more of disk latency is mistaken for a saturated link, so loads above about 100 KB per second can fail.
+ *   So is a stall, or the wait for a lost batch, if the round then takes another second.
  *
  * The callers of a batch get their results together, so the driver applies a backlog in batches of 100 to 200 ms of work, or
  * larger ones if splitting would take over a tenth of the time. After a long step, it lets a pending log write advance, so that a

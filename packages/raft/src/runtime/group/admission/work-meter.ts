@@ -7,10 +7,9 @@
  *
  *   commit wait = max(time to commit and store an entry + fixed time of a batch, minimum RTT)
  *
- * While a round is unfinished, the time since its start stands in for the latency.
- *
  * For example, if batches of 10 and 30 commands take 200 and 360 ms to apply, a command costs 8 ms, and the other 120 ms count as
  * commit wait. The times include the turns that other groups and the application take in between. The costs outlive a term.
+ * While a round is unfinished, the time since its start stands in for the latency.
  */
 import type { Raft } from "../../../core/raft.js";
 import type { Entry, Index, Micros } from "../../../core/types.js";
@@ -21,8 +20,8 @@ import type { Flight } from "./flights.js";
 /** A link of 2 Mbit/s. A delay that the bytes cannot explain even there has another cause, which fewer commands would not remove. */
 const SLOW_MICROS_PER_BYTE = 4;
 /**
- * The interval between samples of an unfinished round. On a full link, a round can take seconds, and commands would have no limit until
- * then. With a shorter interval, slow disks would be mistaken for a full link.
+ * The minimum interval between samples of one round. On a full link, a round can take seconds, during which commands would
+ * otherwise have no limit. With a shorter interval, slow disks would be mistaken for a full link.
  */
 const INTERIM_MICROS = 1_000_000;
 /** The share of the time that may be lost by splitting a backlog into batches. */
@@ -113,7 +112,7 @@ export class WorkMeter {
     this.#minRtt = Number.POSITIVE_INFINITY;
   }
 
-  /** If this is the only batch in flight, that of an unfinished round was refused or lost. */
+  /** Starts a round if none is open, or if the open round's batches were all refused or lost. */
   sent(now: Micros, isOnlyFlight: boolean): void {
     if (this.#round === null || isOnlyFlight)
       this.#round = { start: now, commands: this.#commands, bytes: this.#host.appliedBytes, nextSampleAt: now };
@@ -139,9 +138,8 @@ export class WorkMeter {
   }
 
   /**
-   * Called after each turn with a batch in flight. A full link keeps delivering, whereas a stall must not prove a cost by being sampled
-   * again and again. Each sample covers the whole round so far, because commands are applied in bursts, which would distort a shorter
-   * interval. Nothing is sampled until a first batch has shown the RTT.
+   * Samples only after a turn that applied entries: a full link keeps delivering, but a stall does not. Each sample covers the
+   * whole round so far, because commands are applied in bursts. Sampling begins once a batch of this term has shown the RTT.
    */
   measureUnfinishedRound(now: Micros): void {
     const [round, hasApplied] = [this.#round, this.#hasApplied];
@@ -151,6 +149,7 @@ export class WorkMeter {
   }
 
   #measureLink(round: Round, since: Micros, now: Micros): void {
+    // This can also skip a round's last sample, which would count the same stall again.
     if (now < round.nextSampleAt) return;
     round.nextSampleAt = now + INTERIM_MICROS;
     const slowMicros = (this.#host.appliedBytes - round.bytes) * SLOW_MICROS_PER_BYTE;
