@@ -209,6 +209,13 @@ test("an idle watcher resumes from the progress that it has requested", async ()
   expect(await server.reconnect()).toEqual(["create 0 from 101"]);
 });
 
+test("progress from a lagging member does not move a watcher back", async () => {
+  follow({ revision: 60 });
+  await server.send({ created: true, revision: 50 });
+  await server.send({ revision: 50 });
+  expect(await server.reconnect()).toEqual(["create 0 from 61"]);
+});
+
 test("progress does not advance a watcher whose confirmation has overtaken it, or is still missing", async () => {
   follow({ revision: 10 });
   await server.send({ created: true });

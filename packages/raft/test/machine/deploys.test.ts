@@ -58,14 +58,17 @@ describe("leadership", () => {
     expect(status("b").currentTerm).toBe(currentTerm + 1);
   });
 
-  test.each(["close", "crash"])("after a %s of the leader, the next one has the old code", async (how) => {
+  // Any one follower could win by chance, so each of them has the old code in turn.
+  const FOLLOWERS = ["b", "c", "d", "e"];
+  const DEPARTURES = ["close", "crash"].flatMap((how) => FOLLOWERS.map((old) => [how, old] as const));
+  test.each(DEPARTURES)("after a %s of the leader, the next one is %s, which has the old code", async (how, old) => {
     const { cluster, deploy, status } = await start(withNotes, 5);
-    await deploy(cents, "b", "c", "d");
+    await deploy(cents, ...FOLLOWERS.filter((id) => id !== old));
     const { currentTerm } = status("a");
     if (how === "close") await cluster.node("a").close();
     else cluster.crash("a");
     await cluster.advance(5000);
-    expect(status("e")).toMatchObject({ role: "leader", currentTerm: currentTerm + 1, machine: { stateVersion: 2 } });
+    expect(status(old)).toMatchObject({ role: "leader", currentTerm: currentTerm + 1, machine: { stateVersion: 2 } });
   });
 
   test("a leader that is ahead runs no command, timer or handler, and transfers even to a voter with priority 0", async () => {

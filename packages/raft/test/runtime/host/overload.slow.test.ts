@@ -156,6 +156,8 @@ test("news of a peer is delivered in slices, but before a group's next payload o
   fleet.listen(host.root, ({ type }) => {
     if (type !== "peerDisconnected") return;
     seen.length = 0;
+    // In the clock's queue, the payload could wait until the last slice has run.
+    vi.spyOn(clock, "asNode").mockImplementationOnce((deliver) => deliver());
     fleet.deliver("c", "a", encodeNote(receiving.number, { kind: "noSuchGroup" }));
     submitProposal(proposing, commandOf(1), 5000, () => undefined);
   });
