@@ -45,6 +45,7 @@ export class Job {
   /** The last times at which a run held its lease, and at which the record changed. */
   #inProgressAtMs = 0;
   #changedAtMs = 0;
+  #requestedTickMs = 0;
   #backfills = 0;
   /** The last time at which the job was paused. */
   #pausedAtMs = Number.NEGATIVE_INFINITY;
@@ -90,7 +91,9 @@ export class Job {
   }
 
   async request(app: App): Promise<void> {
-    const tick = app.world.pick([undefined, new Date(Math.floor(app.world.nowMs))]);
+    // Two requests for the same tick would both run, and the checks tell runs apart by their ticks.
+    this.#requestedTickMs = Math.max(this.#requestedTickMs + 1, Math.floor(app.world.nowMs));
+    const tick = app.world.pick([undefined, new Date(this.#requestedTickMs)]);
     const settled = await settle(app.store.runJob(this.name, { tick, timeoutMs: 3000 }).then(({ state }) => state));
     app.world.note(`runJob ${this.name} ${describe(settled)}`);
   }
