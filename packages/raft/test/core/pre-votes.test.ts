@@ -109,6 +109,54 @@ describe("a pre-vote", () => {
   });
 });
 
+describe("a learner that refuses a pre-vote because of its log", () => {
+  /** It knows that entry 3/2 is committed. */
+  const start = (learners = ["a"]) =>
+    startCore({
+      snapshot: snapshotAt(0, 0, configurationOf(["b", "c", "d"], learners)),
+      hardState: { currentTerm: 3, votedFor: null, commitIndex: 3 },
+      entries: [noop(1, 1), command(2, 1), noop(3, 2), noop(4, 3)],
+    });
+
+  test("campaigns once, without counting its own vote, and then waits to be asked again", () => {
+    const raft = start();
+    at(raft, 0, "b", requestPreVote(3, [4, 2]));
+    at(raft, 0, "c", { type: "RequestPreVoteResponse", term: 3, proposedTerm: 4, voteGranted: true });
+    expect(raft.role).toBe("preCandidate");
+    raft.advance(2 * TIMEOUT);
+    expect([messagesOf(settle(raft)), raft.role]).toEqual([[], "follower"]);
+  });
+
+  test.each<[string, readonly [number, number], () => Raft]>([
+    ["the candidate's log is too short for a new configuration", [3, 2], start],
+    ["the candidate lacks a committed entry", [9, 1], start],
+    ["it has been removed", [4, 2], () => start([])],
+  ])("does not campaign if %s", (_, last, create) => {
+    const raft = create();
+    expect([at(raft, 0, "b", requestPreVote(3, last)), raft.role]).toMatchObject([[{ voteGranted: false }], "follower"]);
+  });
+
+  test("does not campaign while campaigns are suspended", () => {
+    const raft = start();
+    raft.suspendCampaigns(0, true);
+    at(raft, 0, "b", requestPreVote(3, [4, 2]));
+    expect(raft.role).toBe("follower");
+  });
+
+  test("does not campaign during a lease that it has promised to the candidate", () => {
+    const raft = startCore({
+      snapshot: snapshotAt(0, 0, configurationOf(["b", "c", "d"], ["a"], [], true)),
+      hardState: { currentTerm: 3, votedFor: null, commitIndex: 0 },
+      entries: [noop(1, 1), noop(2, 3)],
+    });
+    at(raft, 5 * TIMEOUT, "b", { type: "Heartbeat", term: 3, leaderCommit: 0, readRound: 0, leases: true });
+    at(raft, 5 * TIMEOUT, "b", requestPreVote(3, [2, 2]));
+    expect(raft.role).toBe("follower");
+    at(raft, 7 * TIMEOUT, "b", requestPreVote(3, [2, 2]));
+    expect(raft.role).toBe("preCandidate");
+  });
+});
+
 describe("a node with an outdated configuration", () => {
   test("votes for a candidate that it does not list, even as a learner", () => {
     expect(at(startCore(), 0, "d", requestVote(1))).toMatchObject([{ voteGranted: true }]);

@@ -12,7 +12,7 @@ import { STEP_DOWN } from "../event.js";
 import { invariant } from "../invariants.js";
 import { isVoter, replicationTargets, voteOutcome } from "../membership/quorum.js";
 import { isBehindTombstone } from "../membership/tombstone.js";
-import type { RequestPreVoteResponse, RequestVoteResponse, TimeoutNow } from "../message.js";
+import type { RequestPreVote, RequestPreVoteResponse, RequestVoteResponse, TimeoutNow } from "../message.js";
 import { send } from "../outbox.js";
 import { boundByLease, campaignsFrom } from "../reads/lease.js";
 import { appendAsLeader } from "../replication/log-append.js";
@@ -28,6 +28,7 @@ export function onElectionTimeout(state: RaftState): void {
   setLeader(state, null);
   if (state.repair !== null) return onRepairTimeout(state, state.repair);
   if (!mayCampaign(state)) {
+    becomeFollower(state, state.currentTerm, null, reason);
     resetElectionTimer(state);
     // A non-voter can only wait for a leader. With quiescence enabled, it backs off to the idle interval so that it costs no CPU
     // time.
@@ -42,8 +43,28 @@ export function onElectionTimeout(state: RaftState): void {
  * 4.2.2).
  */
 export function mayCampaign(state: RaftState): boolean {
-  if (state.campaignsSuspended || isBehindTombstone(state)) return false;
-  return !state.dismissed && possibleConfigurations(state).some(({ configuration }) => isVoter(configuration, state.id));
+  return !isBarred(state) && possibleConfigurations(state).some(({ configuration }) => isVoter(configuration, state.id));
+}
+
+function isBarred(state: RaftState): boolean {
+  return state.campaignsSuspended || state.dismissed || isBehindTombstone(state);
+}
+
+/**
+ * Called after this server has refused a pre-vote because its own log is more up to date.
+ *
+ * A deposed leader can hold the only copy of an entry that promotes a learner. It then needs that learner's vote, which it cannot
+ * get once the learner has entries of a later leader, while voters with shorter logs cannot get its own. So the learner campaigns
+ * instead. That is as safe as for a removed server: its own vote does not count, and it hands over once its no-op is committed.
+ */
+export function campaignAsLearner(state: RaftState, { lastLogIndex, lastLogTerm }: RequestPreVote): void {
+  const { id, log, commitIndex } = state;
+  // Otherwise the candidate lacks a committed entry, so some voter has a better log.
+  if (lastLogIndex <= commitIndex || lastLogTerm < (log.termAt(commitIndex) ?? 0)) return;
+  if (state.role !== "follower" || mayCampaign(state) || isBarred(state) || state.now < campaignsFrom(state)) return;
+  if (!possibleConfigurations(state).some(({ configuration }) => configuration.learners.includes(id))) return;
+  setLeader(state, null);
+  startPreVote(state, "a candidate with an older log depends on this learner's vote");
 }
 
 /** Asks whether an election could be won, before disturbing anyone with a new term. */

@@ -8,6 +8,7 @@ import { boundByLease } from "../reads/lease.js";
 import { isQuiescentUnder, probeLeader } from "../replication/quiescence.js";
 import { configurationOf, emit, type RaftState } from "../state.js";
 import type { MemberId } from "../types.js";
+import { campaignAsLearner } from "./campaign.js";
 import { becomeFollower, endQuiescence, markHardStateDirty, resetElectionTimer } from "./role.js";
 
 /** A vote or pre-vote request. For a pre-vote, `term` is the term in which the candidate would campaign. */
@@ -77,6 +78,7 @@ export function handleRequestPreVote(state: RaftState, from: MemberId, message: 
   // After a leader failure, give the first candidate time to win. The delay is bounded, because that candidate may be unable to
   // win.
   if (refusal === null && state.leaderGone !== null && state.now < state.leaderGone.until) resetElectionTimer(state);
+  if (refusal === "logNotUpToDate") campaignAsLearner(state, message);
 }
 
 /** True if a request with a higher term must be ignored because a leader is alive. The reason is emitted as an event. */
