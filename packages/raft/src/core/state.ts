@@ -86,7 +86,7 @@ export class Leadership {
    * Check-quorum ignores silence before this time, because this process was paused. It does not imply that any follower is alive.
    */
   excusedUntil: Micros;
-  /** Set once TimeoutNow was sent, which disables lease reads for the rest of the term. */
+  /** Disables lease reads for the rest of the term. Set once TimeoutNow was sent, or if a learner leads. */
   leasesEnded = false;
   /** Rounds of heartbeats that were sent, the oldest first. */
   readonly leaseRounds: LeaseRound[] = [];

@@ -74,7 +74,7 @@ export interface HardState {
   readonly recovering?: boolean;
 }
 
-/** The four roles (Raft section 5.1; the pre-candidate is dissertation section 9.6). A learner is a follower by role. */
+/** The four roles (Raft section 5.1; the pre-candidate is dissertation section 9.6). A learner is normally a follower by role. */
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
 /** The position before the first entry, and thus the `logStart` of a new server. */

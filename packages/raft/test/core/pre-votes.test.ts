@@ -136,6 +136,19 @@ describe("a learner that refuses a pre-vote because of its log", () => {
     expect([at(raft, 0, "b", requestPreVote(3, last)), raft.role]).toMatchObject([[{ voteGranted: false }], "follower"]);
   });
 
+  test("asks for no lease if it wins, because a sole voter would forget its promise in a restart", () => {
+    const raft = startCore({
+      snapshot: snapshotAt(0, 0, configurationOf(["b"], ["a", "c"], [], true)),
+      hardState: { currentTerm: 2, votedFor: null, commitIndex: 0 },
+      entries: [noop(1, 1), noop(2, 2)],
+    });
+    at(raft, 5 * TIMEOUT, "c", requestPreVote(2, [2, 1]));
+    at(raft, 5 * TIMEOUT, "b", { type: "RequestPreVoteResponse", term: 2, proposedTerm: 3, voteGranted: true });
+    const sent = at(raft, 5 * TIMEOUT, "b", { type: "RequestVoteResponse", term: 3, voteGranted: true });
+    const append = { type: "AppendEntries", leases: false };
+    expect(sent).toMatchObject([append, append]);
+  });
+
   test("does not campaign while campaigns are suspended", () => {
     const raft = start();
     raft.suspendCampaigns(0, true);

@@ -32,7 +32,7 @@ function nodeFrame(node: Node, raft: Raft | undefined, leader: Raft | null): Nod
   const progress = leader?.progress.get(raft.id);
   const deadline = common.condition === "up" ? raft.electionDeadline : null;
   const left = deadline === null || instance === null ? null : Math.max(0, deadline - instance.clock.now());
-  const isLearner = raft.configuration.learners.includes(raft.id);
+  const isLearner = raft.role === "follower" && raft.configuration.learners.includes(raft.id);
   return {
     ...common,
     role: isLearner ? "learner" : raft.role,

@@ -128,7 +128,7 @@ export class TraceNode {
       name: nameOf(this.#id),
       condition: !this.#isUp ? "down" : isMember || this.#role === "leader" ? "up" : "outside",
       isRunning: this.#isUp,
-      role: learners.includes(this.#id) ? "learner" : this.#role,
+      role: this.#role === "follower" && learners.includes(this.#id) ? "learner" : this.#role,
       currentTerm: this.#currentTerm,
       votedFor: this.#votedFor === null ? null : nameOf(this.#votedFor),
       entries: entries.map(({ index, term, type }) => ({ index, term, label: LABELS[type] })),

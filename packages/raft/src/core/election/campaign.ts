@@ -30,8 +30,8 @@ export function onElectionTimeout(state: RaftState): void {
   if (!mayCampaign(state)) {
     becomeFollower(state, state.currentTerm, null, reason);
     resetElectionTimer(state);
-    // A non-voter can only wait for a leader. With quiescence enabled, it backs off to the idle interval so that it costs no CPU
-    // time.
+    // A non-voter waits for a leader or a candidate. With quiescence enabled, it backs off to the idle interval so that it costs no
+    // CPU time.
     state.electionDeadline += state.options.idleHeartbeatMicros;
     return;
   }
@@ -158,6 +158,8 @@ function becomeLeader(state: RaftState): void {
   setRole(state, "leader", "a quorum voted for it");
   setLeader(state, state.id);
   state.leadership = new Leadership(state, newTargets(state));
+  // A sole voter forgets its promises when it restarts (`mayHavePromised`), so a learner that it has elected cannot rely on them.
+  state.leadership.leasesEnded = !mayCampaign(state);
   state.leaderGone = null;
   // The no-op is sent immediately and announces the new leader, so the first heartbeat can wait a full interval.
   state.heartbeatDeadline = state.now + state.options.heartbeatIntervalMicros;

@@ -48,7 +48,7 @@ export function voterReachable(state: RaftState, id: MemberId): void {
 function campaignEarly(state: RaftState, from: Micros): void {
   state.leaderHeardAt = null;
   state.leaderGone = { from, until: from + state.options.electionTimeoutMicros };
-  // Learners cannot campaign, and a voter with priority 0 defers to the others.
+  // Learners do not campaign on a timer, and a voter with priority 0 defers to the others.
   if (state.options.priority === 0 || !isVoter(configurationOf(state), state.id)) return;
   // The delay is random, so that one candidate usually wins before the next one starts.
   const wait = Math.floor((state.random() / 2 ** 32) * state.options.heartbeatIntervalMicros);

@@ -150,8 +150,8 @@ export function boundByLease(state: RaftState, candidate: MemberId): "leasePromi
  * that out.
  */
 export function mayHavePromised(state: RaftState): boolean {
-  // A server that has been the sole voter since bootstrap has never followed a leader. Being the sole voter now is not enough: a
-  // leader that removes itself keeps leading, and relying on its lease, until it has handed over.
+  // A server that has been the sole voter since bootstrap has never followed a leader that uses leases. Being the sole voter now is
+  // not enough: a leader that removes itself keeps leading, and relying on its lease, until it has handed over.
   const { configurations, id } = state;
   if (configurations[0]?.index === 0 && configurations.every(({ configuration }) => isSoleVoter(configuration, id))) return false;
   return state.currentTerm > 0 && possibleConfigurations(state).some(({ configuration }) => configuration.leases);
