@@ -420,3 +420,55 @@ test("a learner that finishes its round in time is promoted, although the leader
   hears(raft, "b", acknowledged(1, 2));
   expect(raft.configuration.voters).toEqual(["a", "b"]);
 });
+
+describe("abandoning a change", () => {
+  test("removes the learners that it would have promoted, and keeps the others", () => {
+    const snapshot = snapshotAt(0, 0, configurationOf(["a", "b", "c"], ["e"]));
+    const raft = startLeader({ snapshot });
+    raft.changeMembership(0, { ...MEMBERS, add: [{ id: "d", name: "d", address: "d:1" }] });
+    settle(raft);
+    acknowledge(raft, "b");
+    expect(raft.abandonChange(0)).toEqual({ index: 3, term: 1 });
+    expect(raft.configuration).toEqual(snapshot.configuration);
+  });
+
+  test("is refused if none is staged, and by a follower", () => {
+    expect(startLeader().abandonChange(0)).toEqual({ refusal: "nothingToDo" });
+    expect(startFollower().abandonChange(0)).toEqual({ refusal: "notLeader" });
+  });
+});
+
+test.each([
+  ["allows it", { mayChangeVoters: () => true }, { index: 2, term: 1 }],
+  ["has no opinion", {}, { index: 2, term: 1 }],
+  [
+    "objects to the new voters",
+    { mayChangeVoters: (ids: readonly string[]) => ids.includes("c") },
+    { refusal: "votersNotReady" },
+  ],
+])("a leader changes the voters only with its host's consent: the host %s", (_what, opinion, outcome) => {
+  const hosts = { isDown: () => false, heardAt: () => null, handledThrough: () => 0, hasBacklog: () => false, ...opinion };
+  expect(startLeader({ hosts }).changeMembership(0, { ...MEMBERS, remove: ["c"] })).toEqual(outcome);
+});
+
+test.each([
+  ["a voter", "b", true, null],
+  ["a learner", "d", true, null],
+  ["a former member that may return", "x", true, "notLeader"],
+  ["a former member that cannot return", "x", false, null],
+])(
+  "a leader refuses forwarded commands only if their sender would wait in vain: %s",
+  (_who, from, formerMembersReturn, refusal) => {
+    const snapshot = snapshotAt(0, 0, configurationOf(["a", "b", "c"], ["d"]));
+    const raft = startLeader({ snapshot, options: { formerMembersReturn } });
+    const outputs = hears(raft, from, {
+      type: "ProposeRequest",
+      term: 1,
+      requestId: 1,
+      entryType: "command",
+      commands: [Uint8Array.of(1)],
+    });
+    expect(messagesOf(outputs)).toContainEqual(expect.objectContaining({ type: "ProposeResponse", refusal }));
+    expect(raft.lastLogIndex).toBe(refusal === null ? 2 : 1);
+  },
+);

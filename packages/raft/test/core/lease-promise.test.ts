@@ -90,3 +90,11 @@ test("a node does not campaign during a lease that it has promised, even on requ
   expect([raft.role, raft.failed]).toEqual(["follower", false]);
   expect(raft.take().deadline).toBe(TIMEOUT);
 });
+
+test("a node reports whom it has promised a lease, for as long as the promise binds it", () => {
+  const promises = (raft: Raft) => [TIMEOUT - 1, TIMEOUT].map((now) => raft.leasePromisedTo(now));
+  expect(promises(promised())).toEqual(["b", null]);
+  expect(promises(startCore({ snapshot }))).toEqual([null, null]);
+  // After a restart, any member may hold one.
+  expect(promises(startCore({ snapshot, hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 } }))).toEqual(["", null]);
+});

@@ -1,5 +1,6 @@
 /** Quiescence: when a leader may quiesce its group, and how a quiescent follower behaves. */
 import { describe, expect, it } from "vitest";
+import { PROBE_ID } from "../../src/core/election/step-down-notice.js";
 import type { Heartbeat, Message, Output, Raft } from "../../src/core/index.js";
 import {
   ABC,
@@ -191,6 +192,33 @@ describe("work in a quiescent group", () => {
       outputs.push(...hears(raft, from, { type: "HeartbeatResponse", term: raft.currentTerm, readRound, grantsLease: false }));
     expect(sentTo("b", outputs)).toEqual(["Heartbeat", "Quiesce"]);
     expect(wakeUpsIn(outputs)).toEqual([]);
+  });
+
+  it("ends only when every follower has responded to the round of a read", () => {
+    const raft = resting();
+    raft.read(clock, 1);
+    const { readRound } = messagesOf(settle(raft))[0] as Heartbeat;
+    const response = { type: "HeartbeatResponse", term: raft.currentTerm, readRound, grantsLease: false } as const;
+    expect(["b", "c"].map((from) => sentTo("c", hears(raft, from, response)))).toEqual([[], ["Quiesce"]]);
+  });
+
+  it.each<[string, boolean, Message]>([
+    ["a forwarded read", true, { type: "ReadIndexRequest", term: 1, requestId: 1 }],
+    [
+      "a forwarded command",
+      true,
+      { type: "ProposeRequest", term: 1, requestId: 1, entryType: "command", commands: [Uint8Array.of(1)] },
+    ],
+    ["a probe from a follower that suspects the leader", false, { type: "ReadIndexRequest", term: 1, requestId: PROBE_ID }],
+  ])("includes %s: %s", (_what, isWork, request) => {
+    const raft = resting();
+    raft.receive(clock, "b", request);
+    const readRound = messagesOf(settle(raft)).find((message) => message.type === "Heartbeat")?.readRound ?? 0;
+    for (const from of ["b", "c"]) {
+      hears(raft, from, { type: "HeartbeatResponse", term: 1, readRound, grantsLease: false });
+      acknowledges(raft, from);
+    }
+    expect(raft.quiescent).toBe(isWork);
   });
 
   it("is followed by heartbeats if the transport has lost an append", () => {
