@@ -5,7 +5,12 @@
 
 import { isFirstArrival } from "./arrivals.js";
 import { handleEntryStatusRequest, handleEntryStatusResponse } from "./damaged-log/repair.js";
-import { handleRequestPreVoteResponse, handleRequestVoteResponse, handleTimeoutNow } from "./election/campaign.js";
+import {
+  campaignAsLearner,
+  handleRequestPreVoteResponse,
+  handleRequestVoteResponse,
+  handleTimeoutNow,
+} from "./election/campaign.js";
 import { becomeFollower } from "./election/role.js";
 import { isStepDown } from "./election/step-down-notice.js";
 import { handleTransferRequest, handleTransferResponse } from "./election/transfer.js";
@@ -59,7 +64,9 @@ function onFirstArrival<M extends ProposeRequest | ChangeRequest | TransferReque
 
 /** The default handlers, which a role's own row can override. */
 const everyRole: Row = {
-  RequestPreVote: handleRequestPreVote,
+  RequestPreVote: (state, from, message) => {
+    if (handleRequestPreVote(state, from, message) === "logNotUpToDate") campaignAsLearner(state, message);
+  },
   RequestVote: handleRequestVote,
   // A leader can receive these only from a second leader in the same term, which the handlers report as an election safety
   // violation.

@@ -8,7 +8,6 @@ import { boundByLease } from "../reads/lease.js";
 import { isQuiescentUnder, probeLeader } from "../replication/quiescence.js";
 import { configurationOf, emit, type RaftState } from "../state.js";
 import type { MemberId } from "../types.js";
-import { campaignAsLearner } from "./campaign.js";
 import { becomeFollower, endQuiescence, markHardStateDirty, resetElectionTimer } from "./role.js";
 
 /** A vote or pre-vote request. For a pre-vote, `term` is the term in which the candidate would campaign. */
@@ -54,8 +53,8 @@ export function leaderStickiness(state: RaftState, candidate: MemberId): "leader
   return state.now - aliveAt < state.options.electionTimeoutMicros ? "leaderAlive" : null;
 }
 
-/** Changes neither the term nor the vote, and normally not the election timer. */
-export function handleRequestPreVote(state: RaftState, from: MemberId, message: RequestPreVote): void {
+/** Changes neither the term nor the vote, and normally not the election timer. Returns the reason for a refusal, or null. */
+export function handleRequestPreVote(state: RaftState, from: MemberId, message: RequestPreVote): VoteRefusal | null {
   const { proposedTerm } = message;
   // The leader of a quiescent group is asking for votes, so it no longer leads. It may not win, so restart the election timer.
   if (isQuiescentUnder(state, from)) endQuiescence(state);
@@ -78,7 +77,7 @@ export function handleRequestPreVote(state: RaftState, from: MemberId, message: 
   // After a leader failure, give the first candidate time to win. The delay is bounded, because that candidate may be unable to
   // win.
   if (refusal === null && state.leaderGone !== null && state.now < state.leaderGone.until) resetElectionTimer(state);
-  if (refusal === "logNotUpToDate") campaignAsLearner(state, message);
+  return refusal;
 }
 
 /** True if a request with a higher term must be ignored because a leader is alive. The reason is emitted as an event. */
