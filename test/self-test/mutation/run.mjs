@@ -98,6 +98,8 @@ function openVitest(tests, sources) {
       maxWorkers: 1,
       maxConcurrency: 1,
       cache: false,
+      // The cache is keyed by the files on disk, so it would serve modules with the mutants of an earlier run.
+      fsModuleCache: false,
       // A hang must reach the watchdog first, because a timeout of Vitest would look like a catch.
       testTimeout: 600_000,
       hookTimeout: 600_000,

@@ -37,7 +37,7 @@ const COPIED_SOURCES = ["packages/raft", "packages/quorate"].flatMap((folder) =>
   ["package.json", "tsconfig.json", "src", "test"].map((name) => join(folder, name)),
 );
 /** Installed packages are linked. These entries of node_modules would lead back to the unmodified source, or to its caches. */
-const NOT_LINKED = new Set(["@quorate", "quorate", ".cache", ".vite", ".vite-temp", ".bin"]);
+const NOT_LINKED = new Set(["@quorate", "quorate", ".cache", ".vite", ".vite-temp", ".vitest-cache", ".bin"]);
 
 export class Sandbox {
   readonly folder: string = realpathSync(mkdtempSync(join(tmpdir(), "quorate-mutants-")));
