@@ -3,10 +3,11 @@
  * tracks only the ticks that the job's function has received. JOB_STANDING_SEEDS sets the number of generated histories.
  */
 import { type MemoryStore, openMemoryStore } from "quorate/testing";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { SeededRandom } from "../../../raft/src/sim/index.js";
 import { historyText } from "../../src/cli/jobs/view.js";
 import type { JobGap, JobRun } from "../../src/client/index.js";
+import { Presence } from "../../src/client/jobs/presence.js";
 
 const SEEDS = Number(process.env["JOB_STANDING_SEEDS"] ?? 10);
 const STEPS = 30;
@@ -173,6 +174,20 @@ test("a backfill that waits for a run does not repeat a retry that has succeeded
   await store.advance(1000);
   await both;
   expect(model.calls).toEqual([0, 0, 1]);
+});
+
+test("a backfill does not repeat a retry that succeeds between its read and its request", async () => {
+  const { store, model } = await pausedAfterFailure();
+  const beforeRequest = vi.spyOn(Presence.prototype, "untilAnnounced");
+  onTestFinished(() => beforeRequest.mockRestore());
+  // The first call precedes the read.
+  beforeRequest.mockResolvedValueOnce().mockImplementationOnce(async () => {
+    await store.runJob("bill", { wait: true });
+  });
+  const backfill = store.backfillJob("bill", { from: night(1), to: night(1) });
+  await store.advance(2000);
+  expect(await backfill).toMatchObject([{ tick: night(1) }]);
+  expect(model.calls).toEqual([0, 1]);
 });
 
 test("the history reports only the missing ticks as skipped", async () => {

@@ -248,6 +248,8 @@ describe("codecs", () => {
     await client.put("point", new Point());
     await client.move();
     expect(restored(store, machine).state["point"]).toStrictEqual(Object.assign(new Point(), { x: 2 }));
+    const classicSnapshot = json.encode({ point: new Point() });
+    expect(restored(store, [classicSnapshot]).state["point"]).toStrictEqual(new Point());
   });
 });
 

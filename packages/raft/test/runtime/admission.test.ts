@@ -10,10 +10,11 @@ import { WorkMeter } from "../../src/runtime/group/admission/work-meter.js";
 
 const SECOND = 1_000_000;
 
-test("the byte window grows at most fourfold per round, shrinks when batches are late, and starts over after ten seconds", () => {
-  const [flights, window] = [new Flights(), new ByteWindow(SECOND)];
+/** Returns a function that sends batches of these sizes, completes them after `ms`, and returns the window in KiB. */
+function roundsOf(window: ByteWindow) {
+  const flights = new Flights();
   let [now, index] = [0, 0];
-  const round = (ms: number, ...kibs: number[]): number => {
+  return (ms: number, ...kibs: number[]): number => {
     for (const kib of kibs) {
       flights.sent(++index, 1, kib * 1024, now);
       flights.placed(index, index);
@@ -22,8 +23,17 @@ test("the byte window grows at most fourfold per round, shrinks when batches are
     flights.applied(index, now, (flight) => window.measure(flight, now));
     return Math.round(window.available(flights, now) / 1024);
   };
+}
+
+test("the byte window grows at most fourfold per round, shrinks when batches are late, and starts over after ten seconds", () => {
+  const round = roundsOf(new ByteWindow(SECOND));
   const sizes = [round(100, 256), round(100, 1024), round(3000, 1024, 1024), round(100, 512), round(10_001)];
   expect(sizes).toEqual([1024, 4096, 819, 2048, 256]);
+});
+
+test("on a long path, a group of a host claims only half as much spare capacity as a node", () => {
+  const sizes = [false, true].map((isOnHost) => roundsOf(new ByteWindow(SECOND, isOnHost))(700, 500, 1));
+  expect(sizes).toEqual([2000, 1000]);
 });
 
 test("an overdue batch frees its bytes, but its commands count until it is known to be lost", () => {

@@ -241,6 +241,21 @@ describe("a backup", () => {
     expect(next.valuesOf("g")).toEqual([1, 2]);
   });
 
+  test("with local, saves the newest replica that is left", () => {
+    const world = new BackupWorld("abcdefg", "", UNPLACED);
+    world.create("c", "g");
+    for (const [index, name] of ["a", "b", "defg"].entries()) {
+      write(world, "g", index + 1);
+      world.run(2000);
+      for (const each of name) world.kill(each);
+      world.run(5000);
+    }
+    for (const name of "ab") world.restart(name);
+    world.run(3000);
+    world.node("c", "g").fail("a bug");
+    expect(() => world.backUp("c", true)).toThrow("the replica on c has a newer log than the one on b");
+  });
+
   test.each<[string, (node: Group) => void]>([
     ["has failed", (node) => node.fail("a bug")],
     ["cannot be read", (node) => vi.spyOn(node, "openBackup").mockImplementation((_at, done) => done(new Error("EIO"), null))],

@@ -361,6 +361,16 @@ describe("an offline backup", () => {
     expect(() => offlineState(world, "a", group)).toThrow(refusal);
   });
 
+  test("is refused on a member of a group that has no entry yet", () => {
+    const world = new RecoveryWorld("abc");
+    world.at("a").host.create("g", ["a", "b"], 20_000, () => undefined);
+    world.until("a has the group", () => world.at("a").host.find("g") !== null);
+    world.kill("b");
+    world.run(5000);
+    expect(world.node("a", "g").status().lastLogIndex).toBe(0);
+    expect(() => offlineState(world, "a", "g")).toThrow("does not have the data of this group");
+  });
+
   test("takes the newest group of a name, while the files of a removed one remain", () => {
     const world = new RecoveryWorld("a");
     world.fill("a", "g", 1);

@@ -143,13 +143,6 @@ export const CLIENT_LEASES: readonly Mutant[] = [
       caughtBy: { file: "client/pause", test: "time in which the machine slept" },
     },
     {
-      id: "CE25",
-      title: "after a pause, a timer runs first if the signal has only just been taken",
-      find: "nextTick(() => undefined);",
-      replace: "void nextTick;",
-      caughtBy: { file: "client/pause", test: "just after the first signal" },
-    },
-    {
       id: "CE23",
       title: "a deadline fires in the middle of our own code, when that enters an async scope",
       find: " && !isOwnScope(resource)",

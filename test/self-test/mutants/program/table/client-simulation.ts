@@ -201,6 +201,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       title: "once waits out an outage although its signal option is aborted",
       find: "if (signal === undefined) return await cleanedUp",
       replace: "if (signal === undefined || FINISH_MS > 0) return await cleanedUp",
+      caughtBy: { file: "client/once", test: "ends the wait for an outage" },
     },
     {
       id: "CM68",
@@ -619,6 +620,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       title: "a backfill repeats a pending retry that has succeeded since it was read",
       find: "held === null ? undefined : read?.header.revision",
       replace: "held === null ? undefined : Number.MAX_SAFE_INTEGER - 1",
+      caughtBy: { file: "client/job-standing", test: "between its read and its request" },
     },
   ]),
   ...bugsIn("packages/quorate/src/client/coordination/hand-offs.ts", TEST, [

@@ -96,7 +96,7 @@ export const HOST_BACKUPS: readonly Mutant[] = [
       title: "a local backup takes a stale replica",
       find: "b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex",
       replace: "a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex",
-      caughtBy: { file: CLUSTER, test: "does not settle for a stale replica" },
+      caughtBy: { file: "runtime/host/cluster-backup", test: "the newest replica that is left" },
     },
     {
       id: "BU14",

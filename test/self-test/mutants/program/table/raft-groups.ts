@@ -27,7 +27,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "false",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/admission/byte-window.ts", { file: "sim/slow/seeds", test: "an import" }, [
+  ...bugsIn("packages/raft/src/runtime/group/admission/byte-window.ts", { file: "runtime/admission", test: "on a long path" }, [
     {
       id: "QU17",
       title: "each group of a host claims all the spare capacity of a shared link",

@@ -79,6 +79,7 @@ export const MACHINE: readonly Mutant[] = [
       title: "an object that appears twice in an array is not copied, so both indexes share it",
       find: " || (kept[from] === KEPT && isObject(original.at(from)))",
       replace: "",
+      caughtBy: { file: "machine/model", test: "random batches of a versioned machine match plain" },
     },
   ]),
   ...bugsIn("packages/raft/src/machine/drafts/draft.ts", "machine/copies", [

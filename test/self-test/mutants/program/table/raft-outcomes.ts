@@ -83,7 +83,7 @@ export const OUTCOMES: readonly Mutant[] = [
       title: "one primitive member exempts the others from the codec's check",
       find: "members.every(isPrimitiveMember)",
       replace: "members.some(isPrimitiveMember)",
-      caughtBy: { file: "machine/define-machine" },
+      caughtBy: { file: "machine/model", test: "random batches of a versioned machine match plain" },
     },
     {
       id: "OU23",

@@ -8,7 +8,7 @@ export const RECOVERY: readonly Mutant[] = [
       title: "a host outside a group takes a local backup of it",
       find: "raft?.reachable.some(({ id }) => id === raft.id) !== true",
       replace: "raft === undefined",
-      caughtBy: { file: "runtime/host/restore-group", test: "a host without a restored group's data does not mistake it" },
+      caughtBy: { file: "runtime/host/restore-group", test: "has stored only the snapshot" },
     },
     {
       id: "BK02",
@@ -138,6 +138,7 @@ export const RECOVERY: readonly Mutant[] = [
         title: "a host without a group's data backs it up",
         find: "endOf(found) > 0 && ",
         replace: "",
+        caughtBy: { file: "runtime/host/restore-group", test: "that has no entry yet" },
       },
       {
         id: "BK32",

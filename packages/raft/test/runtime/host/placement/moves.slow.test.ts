@@ -1,5 +1,6 @@
 /** Groups follow the hosts: growing, shrinking, and moves that cannot proceed. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Raft } from "../../../../src/core/index.js";
 import { define } from "../fleet.js";
 import { upTo } from "../recovery-world.js";
 import type { Ledger, VirtualHostsOptions } from "../virtual-hosts.js";
@@ -106,8 +107,13 @@ test("no group moves to code that is older than its state", () => {
   });
   for (const group of ["g0", "g1", "g2", "g3"]) world.create("a", group);
   world.run(3000);
+  // Canceling a move needs a read of the list of groups, which can take longer than the learner needs to catch up.
+  const cancellation = vi.spyOn(Raft.prototype, "abandonChange").mockReturnValue({ refusal: "transferring" });
+  onTestFinished(() => cancellation.mockRestore());
   world.changeHosts({ add: "d" });
-  world.run(60_000);
+  world.run(10_000);
+  cancellation.mockRestore();
+  world.run(50_000);
   expect(promoted).toEqual([]);
   expect(world.status().stuckGroups[0]?.reason).toContain("the code on d is older");
   world.restart("d", { stateMachine: newer });
