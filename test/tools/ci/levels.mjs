@@ -69,32 +69,46 @@ export const CI_STAGES = [
 ];
 export const CI = CI_STAGES.flat(2);
 
-/** What `.ci/run --release` runs, in order: every suite. The architecture suite is a part of `npm test`. */
-export const RELEASE = [
-  ...STATIC_CHECKS,
-  ...COMPATIBILITY,
-  PURE_TESTS,
-  ...TESTS,
-  IN_FIREFOX,
-  `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
-  "npm run bench --silent -- calls",
+/** These steps hardly depend on timing, so they can take the CPU time that real processes leave. @param {string[]} steps */
+const inBackground = (steps) => steps.map((step) => `nice -n 15 ${step}`);
 
+const SIMULATIONS = [
   "npm run simulate --silent -- --first-seed 1 --seeds 1000 --coverage",
   `bash test/environments/same-runs/run.sh ${OLDEST_NODE}`,
   ...["power", "crash", "recovery", "reference", "groups", "slow", "store", "client-simulation --seeds 500"].map(suite),
   ...["versioned --seeds 200", "drafts", "deployment --seeds 200"].map(suite),
+];
 
-  ...["kill --kills 50", "billing", "watches --leaders 30", "faults --seeds 200"].map(suite),
-  ...["drills", "members", "growth", "memory", "discovery", "pm2", "partitions --kinds quorate"].map(suite),
-
-  ...["differential --requests 200000", "etcdctl", "etcd-common", "robustness", "h2spec", "grpc", "clients"].map(suite),
-  ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
-
-  ...["install --from git", "install --from git --npm 12.2.3"].map(suite),
-  ...["frameworks", "loaders", "portability", "certificates", "heap", "guest"].map(suite),
-  `bash test/tools/with-node.sh ${OLDEST_NODE} npm test --silent`,
-
+const SELF_TESTS = [
   ...Array.from({ length: MUTANT_PARTS }, (_, index) => suite(`mutants --part ${index + 1}/${MUTANT_PARTS}`)),
   suite(`mutants --test sim/groups/random-hosts --only ${CAUGHT_ON_HOSTS}`),
   suite("mutation --min-score 90"),
 ];
+
+const RESILIENCE = [
+  ...["guest --loads idle", "guest --loads light", "memory", "growth", "kill --kills 50", "billing"],
+  ...["watches --leaders 30", "faults --seeds 200", "drills", "members", "discovery", "pm2", "partitions --kinds quorate"],
+].map(suite);
+
+/** Several of these use fixed ports, so they are in one list. */
+const ENVIRONMENTS = [
+  ...["differential --requests 200000", "etcdctl", "etcd-common", "robustness", "h2spec", "grpc", "clients"],
+  ...["patroni", "migration", "kubernetes", "manifests", "containers"],
+  ...["install --from git", "install --from git --npm 12.2.3", "frameworks", "loaders", "portability", "certificates", "heap"],
+].map(suite);
+
+/** What `.ci/run --release` runs, in the same way: every suite. The architecture suite is a part of `npm test`. */
+export const RELEASE_STAGES = [
+  [[...STATIC_CHECKS, PURE_TESTS], COMPATIBILITY],
+  [
+    [
+      ...TESTS,
+      IN_FIREFOX,
+      `bash test/tools/with-node.sh ${OLDEST_NODE} npm test --silent`,
+      `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
+      "npm run bench --silent -- calls",
+    ],
+  ],
+  [RESILIENCE, ENVIRONMENTS, inBackground(SIMULATIONS), inBackground(SELF_TESTS)],
+];
+export const RELEASE = RELEASE_STAGES.flat(2);

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { CI_STAGES, RELEASE } from "./levels.mjs";
+import { CI_STAGES, RELEASE, RELEASE_STAGES } from "./levels.mjs";
 import { countsOf, onRuntime, summarize } from "./results.mjs";
 
 /** @typedef {import("./results.mjs").StepResult} StepResult */
@@ -143,7 +143,7 @@ async function runList(steps, isAlone) {
 }
 
 const { release, only } = readOptions();
-const stages = release ? [[RELEASE]] : CI_STAGES;
+const stages = release ? RELEASE_STAGES : CI_STAGES;
 const level = stages.flat(2);
 for (const text of only)
   if (!level.some((command) => command.includes(text)))
