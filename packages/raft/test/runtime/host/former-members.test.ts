@@ -79,6 +79,8 @@ test("a host that has missed its removal withdraws its warning once it is told",
   expect(dialedBy(world, "a")).toContain("b");
 
   for (const name of "cde") world.start(name);
+  world.until("a is told", () => world.node("a", "g").running?.raft.isDismissed === true);
+  expect(world.node("a", "g").status().obstacles).toEqual([]);
   world.run(30_000);
   expect(world.node("a", "g").status().obstacles).toEqual([]);
   expect(dialedBy(world, "a")).toEqual(["a", "c", "d", "e"]);

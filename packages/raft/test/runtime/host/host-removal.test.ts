@@ -1,9 +1,8 @@
 /** Removing a host must not cost a group its quorum, and hosts must report their groups' real health. */
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { logHost } from "../../../src/platform/log/logger.js";
 import { unknownOutcome } from "../../../src/runtime/group/outcomes.js";
 import { metricsOf } from "../../../src/runtime/group/status/metrics.js";
-import { MAX_REPORTS } from "../../../src/runtime/wire/payload.js";
 import { Fleet } from "./fleet.js";
 import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
 
@@ -123,12 +122,6 @@ test.each([{ remove: ["c"], add: { name: "d", address: "d:1" } }, { remove: "c",
 
 const STRANDED = { reason: "groupsStranded", value: ["g"] };
 
-/** Only b and c know that c has become a voter of the group g. */
-function addGrownGroup(world: RecoveryWorld): void {
-  world.fill("b", "g", 1, ["b"]);
-  world.changeGroup("b", "g", { add: "c" });
-}
-
 test("a removal that is aborted during the check is not executed", () => {
   const world = new RecoveryWorld("abc");
   world.fill("a", "g", 1);
@@ -147,40 +140,11 @@ test("a voter whose group has failed does not count toward the quorum", () => {
   expect(() => world.removeHost("c")).toThrow(expect.objectContaining(STRANDED));
 });
 
-test("the check waits for the groups that do not fit in a host's first response", () => {
+test("a removal is refused through a host that knows only a group's initial voters", () => {
   const world = new RecoveryWorld("abc");
-  let created = 0;
-  for (const number of upTo(MAX_REPORTS)) world.at("a").host.create(`other ${number}`, null, 20_000, () => (created += 1));
-  world.until("the groups exist", () => created === MAX_REPORTS);
-  addGrownGroup(world);
+  world.fill("b", "g", 1, ["b"]);
+  world.changeGroup("b", "g", { add: "c" });
   expect(() => world.removeHost("c")).toThrow(expect.objectContaining(STRANDED));
-});
-
-test("the check asks again if no connection was open at first", () => {
-  const world = new RecoveryWorld("abc");
-  addGrownGroup(world);
-  const { changeHosts, root } = world.at("a").host;
-  const remove = (): unknown =>
-    world.result((done) => {
-      const connectionTo = vi.spyOn(root.hostProcess.peers, "connectionTo").mockReturnValue(null);
-      changeHosts({ kind: "members", remove: ["c"] }, CHANGE, done);
-      connectionTo.mockRestore();
-    });
-  expect(remove).toThrow(expect.objectContaining(STRANDED));
-});
-
-test("the check ignores late responses to an earlier one", () => {
-  const world = new RecoveryWorld("abc");
-  addGrownGroup(world);
-  const { changeHosts, root, surveys } = world.at("a").host;
-  const { raft, driver } = root.running ?? expect.unreachable();
-  const late = { kind: "groupsResponse", requestId: driver.newRequestId(), remaining: 0, reports: [] } as const;
-  const remove = (): unknown =>
-    world.result((done) => {
-      changeHosts({ kind: "members", remove: ["c"] }, CHANGE, done);
-      for (const id of raft.configuration.voters) surveys.received(id, late);
-    });
-  expect(remove).toThrow(expect.objectContaining(STRANDED));
 });
 
 test("a removed host advises keeping the data of a group that it could not open", () => {

@@ -224,8 +224,9 @@ describe("a host that returns wakes no group whose log it has", () => {
     expect(trio.read("c", "g0")).toEqual([7]);
   });
 
-  test("but it announces its code version, so that an idle group migrates", () => {
-    const next = define({ version: 2, migrations: { 2: () => undefined } });
+  test("but it announces its code version, so that an idle group gets the new version", () => {
+    // With a migration, the last host with the old code would lead, and its restart would wake the group.
+    const next = define({ version: 2 });
     let deployed = "";
     const each = (name: string) => ({
       stateMachine: (deployed.includes(name) ? next : counter) as never,

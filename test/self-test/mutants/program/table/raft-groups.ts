@@ -409,10 +409,10 @@ export const GROUPS: readonly Mutant[] = [
       replace: 'entry.type === "noop" ?',
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/locating/group-reports.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/locating/group-reports.ts", "runtime/host/surveys", [
     {
       id: "DR05",
-      title: "a host's removal ignores the old half of a joint configuration",
+      title: "a quorum of reports ignores the old half of a joint configuration",
       find: "{ ...NO_CONFIGURATION, voters, votersOutgoing }",
       replace: "{ ...NO_CONFIGURATION, voters }",
     },

@@ -176,28 +176,28 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "mayLease = true",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/locating/group-surveys.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/locating/group-surveys.ts", "runtime/host/surveys", [
     {
       id: "BK40",
-      title: "a host's removal checks only the first page of another host's groups",
+      title: "a survey checks only the first page of another host's groups",
       find: "if (response.remaining > 0) return;",
       replace: "",
     },
     {
       id: "BK41",
-      title: "a host's removal accepts the response to an earlier check",
+      title: "a survey accepts the response to an earlier one",
       find: "this.#runs.get(response.requestId)",
       replace: "[...this.#runs.values()][0]",
     },
     {
       id: "BK43",
-      title: "a host's removal checks only the local groups",
+      title: "a survey covers only the local groups",
       find: "if (peers.send(connection, encodeNote(0, requestFor(groups, requestId, maxIndex)))) partial.set(id, []);",
       replace: "if (requestFor(groups, requestId, maxIndex)) complete.set(id, []);",
     },
     {
       id: "BK44",
-      title: "a host's removal is judged before the connections are open",
+      title: "a survey ends before the connections are open",
       find: "if (isComplete(run) || clock.now() >= deadline) return this.#end(run);",
       replace: "if (partial.size === 0 || clock.now() >= deadline) return this.#end(run);",
     },
@@ -384,10 +384,10 @@ export const RECOVERY: readonly Mutant[] = [
       },
     ],
   ),
-  ...bugsIn("packages/raft/src/runtime/host/locating/group-reports.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/locating/group-reports.ts", "runtime/host/surveys", [
     {
       id: "BK37",
-      title: "a host's removal trusts the longest log instead of the latest",
+      title: "the longest log counts as the latest, whatever its term",
       find: "report.lastTerm - known.lastTerm || ",
       replace: "",
     },
@@ -399,7 +399,7 @@ export const RECOVERY: readonly Mutant[] = [
     },
     {
       id: "BK45",
-      title: "a host's removal trusts the shortest log of a term",
+      title: "the shortest log of a term counts as the latest",
       find: "report.lastIndex - known.lastIndex",
       replace: "known.lastIndex - report.lastIndex",
     },

@@ -28,13 +28,6 @@ export const SERVER_LOCKS: readonly Mutant[] = [
       replace: "compare: []",
       caughtBy: { file: "server/lock-queue" },
     },
-    {
-      id: "SL05",
-      title: "a late withdrawal deletes a key that another call uses",
-      find: "isAtRevision(key, token)",
-      replace: "wasCreatedAt(key, token)",
-      caughtBy: { file: "server/lock-queue" },
-    },
   ]),
   ...bugsIn("packages/quorate/src/protocol/recipes/candidate-search.ts", "store/candidate-search", [
     {
