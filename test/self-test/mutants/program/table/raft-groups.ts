@@ -290,6 +290,7 @@ export const GROUPS: readonly Mutant[] = [
       title: "an idle leader steps down without waking its followers",
       find: "    broadcastHeartbeat(state);\n",
       replace: "",
+      caughtBy: { file: "core/quiescence", test: "that the leader has resigned" },
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/list/group-list.ts", "runtime/raft-host", [
