@@ -68,8 +68,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VM06",
       title: "a command does not see the changes of the earlier commands in its batch",
-      find: "this.#pipeline.catchUp();\n    return this.#call(",
-      replace: "return this.#call(",
+      find: "pending: pending.changes,",
+      replace: "pending: pending.applied < 0 ? pending.changes : null,",
     },
     {
       id: "VL10",
