@@ -7,7 +7,8 @@ import { CI, RELEASE } from "./levels.mjs";
 import { countsOf, onRuntime, summarize } from "./results.mjs";
 
 test("the release check runs every suite, and every step of CI or a larger run of it", () => {
-  const withoutOptions = (command: string) => command.replace(/^nice -n \d+ /, "").replace(/(suite --silent -- \S+|simulate).*/, "$1");
+  const withoutOptions = (command: string) =>
+    command.replace(/^nice -n \d+ /, "").replace(/(suite --silent -- \S+|simulate).*/, "$1");
   expect(RELEASE.map(withoutOptions)).toEqual(expect.arrayContaining(CI.map(withoutOptions)));
   const named = new Set(RELEASE.flatMap((command) => /npm run suite --silent -- (\S+)/.exec(command)?.[1] ?? []));
   expect([...named, "architecture"].sort()).toEqual(Object.keys(SUITES).sort());
