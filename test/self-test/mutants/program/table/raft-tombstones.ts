@@ -20,8 +20,8 @@ export const TOMBSTONE_BUGS: readonly Mutant[] = [
     {
       id: "TS02",
       title: "a returning member campaigns with a prefix that lists it as the only voter",
-      find: " || isBehindTombstone(state)) return false;",
-      replace: ") return false;",
+      find: "state.dismissed || isBehindTombstone(state);",
+      replace: "state.dismissed;",
       caughtBy: { file: TOMBSTONES, test: "does not lead with a prefix" },
     },
   ]),
