@@ -14,8 +14,8 @@ export const HEAP: readonly Mutant[] = [
     {
       id: "HP02",
       title: "a follower without a state campaigns after a timeout",
-      find: "state.campaignsSuspended || isBehindTombstone(state)) return false;",
-      replace: "isBehindTombstone(state)) return false;",
+      find: "state.campaignsSuspended || state.dismissed",
+      replace: "state.dismissed",
     },
     {
       id: "HP03",
