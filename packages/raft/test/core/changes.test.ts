@@ -457,7 +457,7 @@ test.each([
   ["a former member that may return", "x", true, "notLeader"],
   ["a former member that cannot return", "x", false, null],
 ])(
-  "a leader refuses forwarded commands only if their sender would wait in vain: %s",
+  "a leader refuses forwarded commands only if their sender would otherwise time out: %s",
   (_who, from, formerMembersReturn, refusal) => {
     const snapshot = snapshotAt(0, 0, configurationOf(["a", "b", "c"], ["d"]));
     const raft = startLeader({ snapshot, options: { formerMembersReturn } });
