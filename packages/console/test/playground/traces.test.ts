@@ -3,8 +3,10 @@ import { drawPlan, printFailedTrace, printTrace, type StartRecord, type TraceRec
 import { createTestCluster } from "@quorate/raft/testing";
 import { expect, test } from "vitest";
 import { Registers } from "../../../raft/src/sim/workloads/registers.js";
+import { explain } from "../../src/playground/engine/explain.js";
 import { Finding, forgetfulRegisters, World } from "../../src/playground/engine/raft.js";
 import { Session } from "../../src/playground/engine/session.js";
+import { TraceNode } from "../../src/playground/engine/trace-node.js";
 import { TracePlayer } from "../../src/playground/engine/trace-player.js";
 import type { Command, Update } from "../../src/playground/model/frame.js";
 import { MAX_FILE_BYTES } from "../../src/playground/model/limits.js";
@@ -93,6 +95,21 @@ test("a node shows the entries that it applies, and a message is shown in flight
   const node = (await frameAt(position + 1)).nodes.find(({ name }) => record.node.startsWith(`${name}#`));
   expect(node?.lastApplied).toBe(record.entry.index);
   expect(node?.entries).toContainEqual(expect.objectContaining({ index: record.entry.index, term: record.entry.term }));
+});
+
+test.each([
+  ["a voter is", { voters: ["a", "b", "c"], learners: [] }, "‹a›, ‹b› and ‹c›"],
+  ["a learner is not", { voters: ["b", "c"], learners: ["a"] }, "‹b› and ‹c›"],
+])("%s counted in the majority that elects it", (_name, members, majority) => {
+  const start = records[0] as StartRecord;
+  const configuration = { ...members, votersOutgoing: [] };
+  const node = new TraceNode({ ...start, node: "a", entries: [], snapshot: { ...start.snapshot, configuration } });
+  const request = { type: "RequestVote", term: 1, lastLogIndex: 0, lastLogTerm: 0, leadershipTransfer: false } as const;
+  node.follow({ type: "send", node: "a", to: "b", message: request });
+  for (const from of ["b", "c"])
+    node.follow({ type: "receive", node: "a", from, message: { type: "RequestVoteResponse", term: 1, voteGranted: true } });
+  const elected = explain({ type: "roleChanged", role: "leader", previous: "candidate", term: 1, reason: "" }, node.witness());
+  expect(elected?.why).toBe(`A majority (${majority}) voted for ‹a›.`);
 });
 
 const manyNodes = Array.from({ length: 17 }, (_, index) => ({ ...records[0], node: `n${index}` }) as TraceRecord);

@@ -16,6 +16,7 @@ export interface LogEnd {
 export interface Witness extends LogEnd {
   readonly name: string;
   readonly role: Role;
+  readonly isVoter: boolean;
   readonly currentTerm: number;
   readonly votedFor: string | null;
   /** The highest index that the node knows to be committed. */
@@ -110,7 +111,9 @@ function explainElection(event: NodeEvent, node: Witness): Explanation | null {
 
 function explainRole({ role, previous, term, reason }: EventOf<"roleChanged">, node: Witness): Explanation {
   const { name } = node;
-  const support = mentionsOf([name, ...node.supportersIn(role === "leader" ? "vote" : "pre-vote", term)]);
+  const others = node.supportersIn(role === "leader" ? "vote" : "pre-vote", term);
+  // A learner or a removed server may campaign, but its own vote does not count.
+  const support = mentionsOf(node.isVoter ? [name, ...others] : others);
   if (role === "preCandidate")
     return major(
       "preVote",

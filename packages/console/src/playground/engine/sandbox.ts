@@ -15,6 +15,7 @@ import {
   Coverage,
   EventHash,
   errorMessage,
+  isVoter,
   type Member,
   type NodeEvent,
   type Observer,
@@ -218,6 +219,7 @@ export class Sandbox {
     return {
       name,
       role,
+      isVoter: isVoter(raft.configuration, raft.id),
       currentTerm,
       votedFor,
       commitIndex,
