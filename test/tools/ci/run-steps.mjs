@@ -84,16 +84,16 @@ async function run(command, print) {
 /**
  * Returns the recorded result of a step, or runs it. A step is repeated if it failed, or if it skipped something that has not
  * passed elsewhere, so that installing a missing tool is enough to continue.
- * @param {string} command @param {string} folder
+ * @param {string} command @param {string} folder @param {(text: string) => void} print
  */
-async function resume(command, folder) {
+async function resume(command, folder, print) {
   const earlier = recorded(command, folder);
   const passedTests = new Set(RELEASE.flatMap((each) => recorded(each, folder)?.passedTests ?? []));
   if (earlier?.skipped.every((name) => passedTests.has(name)) === true) {
-    console.log("Passed in an earlier run.");
+    print("Passed in an earlier run.\n");
     return earlier;
   }
-  const result = await run(command, printNow);
+  const result = await run(command, print);
   if (progressFolder() !== folder) refuse("the files have changed during the check: start it again");
   const path = pathOf(command, folder);
   rmSync(path, { force: true });
@@ -135,7 +135,7 @@ async function runList(steps, isAlone) {
     process.once("exit", flush);
     const print = isAlone ? printNow : (/** @type {string} */ text) => (held += text);
     print(`\n=== ${commands.indexOf(command) + 1}/${commands.length}: ${command} ===\n`);
-    results.push(await (progress === null ? run(command, print) : resume(command, progress)));
+    results.push(await (progress === null ? run(command, print) : resume(command, progress, print)));
     process.off("exit", flush);
     flush();
   }
