@@ -49,6 +49,20 @@ export const ELECTION: readonly Mutant[] = [
       find: "some(({ configuration }) => isVoter(configuration, state.id));",
       replace: "some(({ configuration }) => configuration.members.some((member) => member.id === state.id));",
     },
+    {
+      id: "EL46",
+      title: "a learner that leads relies on leases",
+      find: "state.leadership.leasesEnded = !mayCampaign(state);",
+      replace: "",
+      caughtBy: { file: "core/pre-votes" },
+    },
+    {
+      id: "EL47",
+      title: "a learner campaigns during a lease that it has promised",
+      find: " || isBarred(state) || state.now < campaignsFrom(state)) return;",
+      replace: " || isBarred(state)) return;",
+      caughtBy: { file: "core/pre-votes" },
+    },
   ]),
   ...bugsIn("packages/raft/src/core/state.ts", "sim/reference/traced-raft", [
     {
