@@ -163,7 +163,8 @@ describe.each(SERVERS)("%s", (server, launch) => {
   );
 
   test("the members of one cluster share the client's login", async () => {
-    const cluster = await SecuredCluster.withApp(launch, { size: 3 });
+    // A member of etcd rejects a simple token if it has yet to apply the login, and the client must then log in again.
+    const cluster = await SecuredCluster.withApp(launch, { size: 3, tokens: server === "quorate" ? "simple" : "jwt" });
     let logins = 0;
     const password = (): string => {
       logins += 1;
