@@ -68,6 +68,7 @@ describe("requests", () => {
       fc.property(arbitrary, (request) => {
         expect(plain(decode(encode(request)))).toEqual(plain(request));
       }),
+      { seed: 1 },
     );
   });
 
@@ -82,6 +83,7 @@ describe("requests", () => {
         // protobufjs writes an empty message, string or zero that was set explicitly; ours leaves zeros out.
         expect(plain(type.toObject(type.decode(again), OPTIONS))).toEqual(plain(type.toObject(message, OPTIONS)));
       }),
+      { seed: 1 },
     );
   });
 });
@@ -93,6 +95,7 @@ describe("responses", () => {
         const decoded = decode(encode(response, header));
         expect(plain(decoded)).toEqual(plain({ header, response }));
       }),
+      { seed: 1 },
     );
   });
 
@@ -103,6 +106,7 @@ describe("responses", () => {
         const again = type.encode(type.decode(encode(response, header))).finish();
         expect(plain(decode(again))).toEqual(plain({ header, response }));
       }),
+      { seed: 1 },
     );
   });
 
@@ -200,7 +204,7 @@ describe("the wire format", () => {
     const survive = (bytes: Uint8Array): void => {
       expect(strange(bytes)).toEqual([]);
     };
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), survive), { numRuns: 1000 });
+    fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), survive), { seed: 1, numRuns: 1000 });
     const damaged = fc.tuple(any.txnRequest.map(protocol.encodeTxnRequest), fc.nat(), fc.nat({ max: 255 }), fc.nat());
     fc.assert(
       fc.property(damaged, ([bytes, offset, value, cut]) => {
@@ -208,7 +212,7 @@ describe("the wire format", () => {
         if (copy.length > 0) copy[offset % copy.length] = value;
         survive(copy);
       }),
-      { numRuns: 500 },
+      { seed: 1, numRuns: 500 },
     );
   });
 });

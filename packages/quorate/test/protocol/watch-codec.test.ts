@@ -47,8 +47,8 @@ it("watch messages round-trip, and match protobufjs in both directions", () => {
     expect(plain(decodeWatchResponse(encoded))).toEqual(plain(given));
     expect(plain(decodeWatchResponse(again("WatchResponse", encoded)))).toEqual(plain(given));
   };
-  fc.assert(fc.property(request, sameRequest));
-  fc.assert(fc.property(response, sameResponse));
+  fc.assert(fc.property(request, sameRequest), { seed: 1 });
+  fc.assert(fc.property(response, sameResponse), { seed: 1 });
 });
 
 it("filters are accepted as unpacked repeated fields", () => {

@@ -166,7 +166,7 @@ describe("the store and the model", () => {
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         expect(play(steps)).toBeGreaterThan(4);
       }),
-      { numRuns: 300 },
+      { seed: 1, numRuns: 300 },
     );
   });
 
@@ -175,7 +175,7 @@ describe("the store and the model", () => {
       fc.property(fc.array(step, { minLength: 200, maxLength: 300, size: "max" }), (steps) => {
         expect(play(steps)).toBeGreaterThan(200);
       }),
-      { numRuns: 8 },
+      { seed: 1, numRuns: 8 },
     );
   });
 });

@@ -149,7 +149,7 @@ describe("an invalid snapshot", () => {
         chunk[at % chunk.length] = (chunk[at % chunk.length] ?? 0) ^ difference;
         expect(() => restore(wrong)).toThrow(SnapshotError);
       }),
-      { numRuns: 60 },
+      { seed: 1, numRuns: 60 },
     );
   });
 

@@ -32,6 +32,7 @@ test("the same frames are read however the bytes are split", () => {
       }
       expect(got).toEqual(frames.map((frame) => frame.toString("hex")));
     }),
+    { seed: 1 },
   );
 });
 

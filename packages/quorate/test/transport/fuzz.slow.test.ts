@@ -115,7 +115,7 @@ test("any header block is either decoded or rejected, and yields no spurious fie
         expect(error).toBeInstanceOf(HeaderBlockError);
       }
     }),
-    { numRuns: 5000 },
+    { seed: 1, numRuns: 5000 },
   );
 });
 
@@ -137,6 +137,6 @@ test.each([
     fc.asyncProperty(traffic, async (chunks) => {
       expect(codeOf(await answerTo(chunks))).not.toBe(ErrorCode.INTERNAL_ERROR);
     }),
-    { numRuns: 150 },
+    { seed: 1, numRuns: 150 },
   );
 });

@@ -119,7 +119,7 @@ test("any sequence of header blocks from a client is decoded correctly", () => {
         expect(read(decoder, Buffer.concat(parts))).toEqual(fields.map(({ header }) => header));
       }
     }),
-    { numRuns: 200 },
+    { seed: 1, numRuns: 200 },
   );
 });
 

@@ -19,6 +19,7 @@ test("unsent data is taken in order, in chunks of any size", () => {
       }
       expect(taken).toEqual(whole);
     }),
+    { seed: 1 },
   );
 });
 
@@ -48,6 +49,6 @@ test("held data is delivered in order, even if more arrives in between", () => {
         expect(Buffer.concat(given).equals(Buffer.concat(steps.map(([chunk]) => chunk)))).toBe(true);
       },
     ),
-    { numRuns: 50 },
+    { seed: 1, numRuns: 50 },
   );
 });

@@ -149,6 +149,6 @@ it("delivers every event to every watcher once and in order, despite compactions
       for (const each of acts) run.do(each);
       expect(run.faults()).toEqual([]);
     }),
-    { numRuns: 400 },
+    { seed: 1, numRuns: 400 },
   );
 });

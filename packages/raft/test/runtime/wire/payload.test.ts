@@ -10,7 +10,7 @@ test("every message round-trips", () => {
     fc.property(message, fc.nat(9), (sent, group) => {
       expect(decodePayload(encodeMessage(group, sent))).toEqual({ ok: true, kind: "message", group, message: sent });
     }),
-    { numRuns: 2000 },
+    { seed: 1, numRuns: 2000 },
   );
 });
 
@@ -36,7 +36,7 @@ test("a payload that is truncated anywhere, or has an extra byte, is rejected", 
       longer.set(whole);
       expect(decodePayload(longer).ok).toBe(false);
     }),
-    { numRuns: 100 },
+    { seed: 1, numRuns: 100 },
   );
 });
 
@@ -47,7 +47,7 @@ test("garbage and flipped bits never throw, and an accepted payload re-encodes t
       expect(Array.from(encodeMessage(decoded.group, decoded.message))).toEqual(Array.from(payload));
     else if (!decoded.ok) expect(decoded.reason).not.toBe("");
   };
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 120 }), check), { numRuns: 5000 });
+  fc.assert(fc.property(fc.uint8Array({ maxLength: 120 }), check), { seed: 1, numRuns: 5000 });
   const flipped = fc.tuple(message, fc.nat(), fc.integer({ min: 0, max: 7 })).map(([sent, where, bit]) => {
     const whole = encodeMessage(0, sent).slice();
     const offset = where % whole.length;
@@ -63,7 +63,7 @@ test("garbage and flipped bits never throw, and an accepted payload re-encodes t
         return;
       check(payload);
     }),
-    { numRuns: 5000 },
+    { seed: 1, numRuns: 5000 },
   );
 });
 

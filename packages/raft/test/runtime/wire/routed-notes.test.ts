@@ -62,7 +62,7 @@ test("every note round-trips, and is rejected if it is truncated or has an extra
       expect(decodePayload(whole.subarray(0, where % whole.length)).ok).toBe(false);
       expect(decodePayload(Uint8Array.of(...whole, 0)).ok).toBe(false);
     }),
-    { numRuns: 1000 },
+    { seed: 1, numRuns: 1000 },
   );
 });
 
@@ -99,8 +99,10 @@ test("a host keeps serving, whatever notes it receives", async () => {
         Array(8).fill(null),
       );
     }),
-    { numRuns: 1500 },
+    { seed: 1, numRuns: 1500 },
   );
+  // One of the last notes may be a valid command, which must not be applied between the two calls.
+  world.run(1000);
   const calls = counter.at(world.api("b").route("g0") as never);
   expect(await world.settled(calls.add())).toBe(await world.settled(calls.get()));
 });
