@@ -82,26 +82,34 @@ async function run(command, print) {
 }
 
 /**
- * Returns the recorded result of a step, or runs it. A step is repeated if it failed, or if it skipped something that has not
- * passed elsewhere, so that installing a missing tool is enough to continue.
+ * Returns the recorded result of a step, or runs it, and records the result unless it is a failure.
  * @param {string} command @param {string} folder @param {(text: string) => void} print
  */
 async function resume(command, folder, print) {
   const earlier = recorded(command, folder);
-  const passedTests = new Set(RELEASE.flatMap((each) => recorded(each, folder)?.passedTests ?? []));
-  if (earlier?.skipped.every((name) => passedTests.has(name)) === true) {
+  if (earlier !== null) {
     print("Passed in an earlier run.\n");
     return earlier;
   }
   const result = await run(command, print);
   if (progressFolder() !== folder) refuse("the files have changed during the check: start it again");
   const path = pathOf(command, folder);
-  rmSync(path, { force: true });
   if (result.failed === 0) {
     writeFileSync(`${path}.new`, JSON.stringify(result));
     renameSync(`${path}.new`, path);
   }
   return result;
+}
+
+/**
+ * Makes the next run repeat each step that skipped something which has passed nowhere, so that installing a missing tool is enough
+ * to continue. This must wait until all steps have run, because a later suite may provide the tool.
+ * @param {readonly StepResult[]} results @param {string} folder
+ */
+function forgetIncomplete(results, folder) {
+  const passedTests = new Set(RELEASE.flatMap((each) => recorded(each, folder)?.passedTests ?? []));
+  for (const { command, skipped } of results)
+    if (skipped.some((name) => !passedTests.has(name))) rmSync(pathOf(command, folder), { force: true });
 }
 
 /** @param {string} command @param {string} folder */
@@ -160,6 +168,7 @@ for (const stage of stages) {
   const lists = stage.map((steps) => steps.filter((step) => commands.includes(step))).filter((steps) => steps.length > 0);
   results.push(...(await Promise.all(lists.map((steps) => runList(steps, lists.length === 1)))).flat());
 }
+if (progress !== null) forgetIncomplete(results, progress);
 const { report, succeeded } = summarize(results, { skipsFail: release });
 console.log(`\n=== ${commands.length} of ${level.length} steps, after ${Math.round(process.uptime())} s ===\n${report}`);
 process.exitCode = succeeded ? 0 : 1;
