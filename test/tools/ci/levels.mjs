@@ -87,7 +87,7 @@ const SELF_TESTS = [
 
 const RESILIENCE = [
   ...["guest --loads idle", "guest --loads light", "memory", "growth", "kill --kills 50", "billing"],
-  ...["watches --leaders 30", "faults --seeds 200", "drills", "members", "discovery", "pm2", "partitions --kinds quorate"],
+  ...["watches --leaders 30", "faults --seeds 200", "members", "discovery", "pm2", "partitions --kinds quorate"],
 ].map(suite);
 
 /** Several of these use fixed ports, so they are in one list. */
@@ -107,6 +107,8 @@ export const RELEASE_STAGES = [
       `bash test/tools/with-node.sh ${OLDEST_NODE} npm test --silent`,
       `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
       "npm run bench --silent -- calls",
+      // The drills put a fixed load on six hosts, whose calls time out if other suites take the cores.
+      suite("drills"),
     ],
   ],
   [RESILIENCE, ENVIRONMENTS, inBackground(SIMULATIONS), inBackground(SELF_TESTS)],
