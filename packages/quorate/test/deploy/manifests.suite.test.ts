@@ -83,16 +83,16 @@ describe.skipIf(APISERVER === undefined)("a kube-apiserver that stores its objec
 
   test.each(["app.yaml", "servers.yaml", "../../objects/hosts.yaml"])("accepts %s without a warning", async (file) => {
     await using store = connect({ endpoints: [`127.0.0.1:${ports[0]}`], codec: bytes });
-    const stored = async (): Promise<string[]> =>
-      (await store.list("/registry/")).map(({ key }) => key).filter((key) => key.includes("/example/"));
+    // The server's own controllers may record events in the namespace at any time, for example about a new service's address.
+    const isObject = (key: string): boolean => key.includes("/example/") && !key.startsWith("/registry/events/");
+    const stored = async (): Promise<string[]> => (await store.list("/registry/")).map(({ key }) => key).filter(isObject);
     const before = await stored();
     for (const manifest of readManifests(file)) {
       const { status, warning, body } = await create(manifest);
       expect({ status, warning }, body).toEqual({ status: 201, warning: undefined });
     }
-    // The server's own controllers may record events in the namespace at any time, for example about a new service's address.
-    const added = (await stored()).filter((key) => !before.includes(key) && !key.startsWith("/registry/events/"));
-    expect(added, added.join()).toHaveLength(4);
+    const after = await stored();
+    expect(after, after.join()).toHaveLength(before.length + 4);
   });
 
   /** Runs the controllers for StatefulSets and disruption budgets, and returns the path of a kubeconfig. */
