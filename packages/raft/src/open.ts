@@ -6,6 +6,7 @@ import { logHost, logNode, warnThrough, writerOf } from "./platform/log/logger.j
 import { detached, emptyContextReady } from "./platform/process/async-context.js";
 import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
+import { withPendingLimits } from "./platform/process/heap-limit.js";
 import { HOOKS, wrappedPorts } from "./platform/wrap-ports.js";
 import { MEMBER_ALIASES, type MemberOptions, resolveAliases } from "./runtime/api/member-options.js";
 import type { ObjectKinds } from "./runtime/api/object-kinds.js";
@@ -65,7 +66,7 @@ export async function openRaftNode<Machine extends StateMachine>(
   extras = readOptions("openRaftNode", { ...HOOKS, onHazard: FUNCTION, clusterId: STRING }, extras);
   return await opening<RaftNode<Machine>>((opened, refused) => {
     const socket = new ControlSocket();
-    const node = createNodeHost(own, () => portsOf(own, extras, socket), extras.clusterId);
+    const node = createNodeHost(withPendingLimits(own, "node"), () => portsOf(own, extras, socket), extras.clusterId);
     node.open((error) => {
       if (error !== null) return refused(error);
       const write = writerOf(options.logger);
@@ -103,7 +104,7 @@ export async function openRaftHost<Machine extends StateMachine, Kinds extends O
   return await opening<RaftHost<Machine, Kinds>>((opened, refused) => {
     const socket = new ControlSocket();
     const host = createGroupHost(
-      own,
+      withPendingLimits(own, "host"),
       () => portsOf(own, extras, socket),
       (node) => new WeakRef(node),
     );

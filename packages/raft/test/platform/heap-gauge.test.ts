@@ -2,7 +2,8 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import v8 from "node:v8";
 import vm from "node:vm";
 import { expect, onTestFinished, test } from "vitest";
-import { createHeapGauge, oldGenerationLimit } from "../../src/platform/process/heap-gauge.js";
+import { createHeapGauge } from "../../src/platform/process/heap-gauge.js";
+import { oldGenerationLimit } from "../../src/platform/process/heap-limit.js";
 
 v8.setFlagsFromString("--expose-gc");
 const collect = vm.runInNewContext("gc") as () => void;

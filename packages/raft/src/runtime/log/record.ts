@@ -26,6 +26,7 @@ export const SECTOR_BYTES = 512;
 export const BLOCK_BYTES = 4096;
 const MAGIC = 0x4c455251;
 const ARENA_BYTES = 65_536;
+const NO_BUFFER = new ArrayBuffer(0);
 
 export const RecordType = { batchStart: 1, entry: 2, logStart: 3, batchEnd: 4, lost: 5 } as const;
 
@@ -220,11 +221,12 @@ export function readHeader(bytes: Uint8Array, view: DataView, at: number): Recor
 }
 
 /**
- * Copies payloads into shared buffers while the log is read. Allocation dominates startup time: with one buffer per entry, loading half a
- * million entries takes two and a half times as long. The buffers are small, because a single retained entry keeps its whole buffer alive.
+ * Copies payloads into shared buffers. Allocation dominates startup time: with one buffer per entry, loading half a million entries
+ * takes two and a half times as long. A single retained entry keeps its whole buffer alive, so the buffers start as small as the first
+ * payload, and double only while more payloads follow.
  */
 export class PayloadArena {
-  #buffer = new ArrayBuffer(0);
+  #buffer = NO_BUFFER;
   #size = 0;
   #at = 0;
 
@@ -240,12 +242,19 @@ export class PayloadArena {
   allocate(length: number): Uint8Array {
     if (length > ARENA_BYTES / 4) return new Uint8Array(length);
     if (this.#at + length > this.#size) {
-      this.#buffer = new ArrayBuffer(ARENA_BYTES);
-      this.#size = ARENA_BYTES;
+      this.#size = Math.min(ARENA_BYTES, 2 * this.#size + length);
+      this.#buffer = new ArrayBuffer(this.#size);
       this.#at = 0;
     }
     this.#at += length;
     return new Uint8Array(this.#buffer, this.#at - length, length);
+  }
+
+  /** Called when the owner becomes idle, because a host has thousands of idle groups. */
+  release(): void {
+    this.#buffer = NO_BUFFER;
+    this.#size = 0;
+    this.#at = 0;
   }
 }
 
