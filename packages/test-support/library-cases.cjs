@@ -40,10 +40,6 @@ const READS_TAGS = { readsTags: true };
 const REFUSES_PROXIES = { refusesProxies: true };
 /** The case changes the state even without `saves`, which a query must not do. */
 const WRITES = { writes: true };
-/** The library is not in strict mode, so its writes to the frozen records of a long query are ignored. Such queries skip the case. */
-const WRITES_SILENTLY = { writes: true, ignoresRefusals: true };
-/** The library's copy of a frozen record is read-only too, so editing the copy fails a long query. */
-const COPIES_ATTRIBUTES = { copiesAttributes: true };
 
 const cases = [];
 const add = (name, run, traits) => cases.push({ name, run, ...traits });
@@ -107,7 +103,7 @@ for (const [name, copyOf, traits] of [
   ["rfdc, created in the function,", (value) => rfdc()(value)],
   ["rfdc with proto and circles", rfdc({ proto: true, circles: true })],
   ["klona", klona, READS_TAGS],
-  ["klona/full", klonaFull, { ...READS_TAGS, ...COPIES_ATTRIBUTES }],
+  ["klona/full", klonaFull, READS_TAGS],
   ["fast-copy", fastCopy.copy, READS_TAGS],
   ["lodash", _.cloneDeep, READS_TAGS],
   ["es-toolkit", toolkit.cloneDeep],
@@ -279,7 +275,7 @@ add(
     _.unset(order, "notes.n1");
     return _.defaultsDeep(order, { notes: { gift: "no" } });
   },
-  WRITES_SILENTLY,
+  WRITES,
 );
 add(
   "lodash removes from a queue",
@@ -321,7 +317,7 @@ add("es-toolkit merges and groups", (state, order, input) => [
 add(
   "es-toolkit edits an order in place",
   (_state, order, input) => toolkit.merge(order, { customer: { name: input.text }, notes: { gift: "yes" } }),
-  WRITES_SILENTLY,
+  WRITES,
 );
 
 enableMapSet();

@@ -63,7 +63,6 @@ async function backUp(accounts: number): Promise<void> {
 /** The time of a scan through `read`, relative to a loop over ordinary objects. Each has its own function for V8 to optimize. */
 async function scanRatio(accounts: number): Promise<number> {
   const plain = new Map(accountsFrom(0, accounts));
-  const machine = await node.read((instance) => instance, LONG_TIMEOUT);
   const direct = (): number => {
     let sum = 0;
     for (const { balance } of plain.values()) sum += balance;
@@ -79,7 +78,11 @@ async function scanRatio(accounts: number): Promise<number> {
     if (scan() !== accounts * 1_000_000) throw new Error("the scan found a wrong total");
     return performance.now() - start;
   };
-  return median(Array.from({ length: 9 }, () => time(() => machine.read(query)) / time(direct)));
+  const ratios = await node.read(
+    (machine) => Array.from({ length: 9 }, () => time(() => machine.read(query)) / time(direct)),
+    LONG_TIMEOUT,
+  );
+  return median(ratios);
 }
 
 async function serve(request: Request): Promise<number> {

@@ -49,7 +49,7 @@ export interface AsyncScope {
 }
 
 /** @internal */
-export function contextsOf(clock: Clock): AsyncContexts {
+export function contextsOf(clock: Pick<Clock, "contexts">): AsyncContexts {
   return clock.contexts ?? NO_CONTEXTS;
 }
 

@@ -16,8 +16,6 @@ interface Case {
   readonly readsTags?: true;
   readonly refusesProxies?: true;
   readonly writes?: true;
-  readonly ignoresRefusals?: true;
-  readonly copiesAttributes?: true;
   run(state: Shop, order: Order, input: Input): unknown;
 }
 
@@ -193,11 +191,17 @@ class Comparison {
         const { orders, width, queue } = this.shape;
         // On a large state, a case can make 20,000 reads by itself.
         const mayBeLong = reads > 0 || Math.max(orders, width, queue) > 250;
-        if (mayBeLong && (each.ignoresRefusals || each.copiesAttributes)) continue;
-        const expected = encoded(each.writes ? "refused" : runCase(each, this.model, plainCopy(input)));
+        const model = each.writes ? plainCopy(this.model) : this.model;
+        const result = encoded(runCase(each, model, plainCopy(input)));
+        const expected = each.writes ? encoded("refused") : result;
+        // A long query is checked by comparing its copies, so it may write what is already there.
+        const mayPass = each.writes && mayBeLong && encoded(model) === encoded(this.model);
         const label = `query after ${reads} reads: ${each.name}`;
         this.#calls.clear();
-        const query = async () => read((state) => this.#counted(each, state, plainCopy(input)));
+        const query = async () => {
+          const value = await read((state) => this.#counted(each, state, plainCopy(input)));
+          return mayPass && encoded(value) === result ? "refused" : value;
+        };
         const refused = (error: unknown) => (String(error).includes("is read-only") ? "refused" : String(error));
         await this.#compare(label, () => query().catch(refused), expected);
         this.#checkCalls(label, each);

@@ -322,7 +322,7 @@ describe("timers and events", () => {
     leader.run([encodeAcknowledgement([1])]);
     await leader.client.ring("x");
     await leader.client.set("one", 60_000);
-    await expect(leader.client.set("two", 60_000)).rejects.toThrow("1 timers are pending (limits.timers)");
+    await expect(leader.client.set("two", 60_000)).rejects.toThrow("more than 1 timers would be pending (limits.timers)");
   });
 
   test("at limits.timers, a recurring timer still fires, and a command can replace a timer", async () => {

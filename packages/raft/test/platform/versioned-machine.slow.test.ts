@@ -321,13 +321,14 @@ describe("watch", () => {
       for await (const count of machine.watch(c, (state) => state.count, { signal: stop.signal })) seen.push(count);
     })();
     await eventually(() => seen).toEqual([0]);
-    const before = await c.read((instance) => instance, LONG_TIMEOUT);
+    const instances = new Set();
+    await c.read((instance) => void instances.add(instance), LONG_TIMEOUT);
     deaf.add("c");
     let count = 0;
     while (a.status().firstLogIndex < 20) count = await machine.client(a, LONG_TIMEOUT).add(1);
     deaf.clear();
     await eventually(() => seen.at(-1)).toBe(count);
-    expect(await c.read((instance) => instance, LONG_TIMEOUT)).not.toBe(before);
+    expect(await c.read((instance) => instances.has(instance), LONG_TIMEOUT)).toBe(false);
     stop.abort();
     await watching;
   });

@@ -2,6 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { watch } from "../../src/machine/api/watch.js";
+import { defaultCodec } from "../../src/machine/values/codec.js";
 import { openBackup } from "../../src/runtime/group/online-backup.js";
 import { readTimedOut } from "../../src/runtime/group/outcomes.js";
 import { submitProposal, submitRead, submitTransfer } from "../../src/runtime/group/requests.js";
@@ -167,7 +168,7 @@ test("a watch outlasts a restore during which its reads time out", async () => {
     if (consistency === "stale" && ++timeouts <= 3) throw readTimedOut(null);
     return query(machine);
   };
-  const results = watch({ read, status: () => ({ lastApplied: 1 }) } as never, () => ++runs);
+  const results = watch({ read, status: () => ({ lastApplied: 1 }) } as never, defaultCodec, () => ++runs);
   expect([(await results.next()).value, (await results.next()).value]).toEqual([1, 2]);
 });
 

@@ -20,7 +20,7 @@ const MAX_PAGE_BYTES = 4 * 1024 * 1024;
 
 export function createAdmin(node: WatchedNode, codec: MachineCodec, options: MachineAdminOptions): MachineAdmin<unknown> {
   const read = <Result>(query: (applied: Applied) => Result): Promise<Result> =>
-    node.read((machine) => query(machine as unknown as Applied), options);
+    node.read((machine) => query(machine as unknown as Applied), { ...options, isInternal: true });
 
   async function list(backlog: BacklogName, page: PageOptions = {}): Promise<Item[]> {
     const { after = 0, limit = 100 } = readMachineOptions("a page", page);

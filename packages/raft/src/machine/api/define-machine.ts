@@ -15,6 +15,7 @@ import { routedQueryOf } from "../../runtime/facade/route.js";
 import { checkState, finished } from "../drafts/stored-tree.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
+import { TooLargeForHeap } from "../values/heap-meter.js";
 import { decodeRejection, decodeResult, isSuccess, MAX_NAME_BYTES, splitKey, withKey } from "../values/messages.js";
 import { localized } from "../values/realms.js";
 import { roundTrip } from "../values/round-trip.js";
@@ -133,7 +134,7 @@ export function defineMachine<
   };
   const watchState: Definition["watch"] = (node, query, watchOptions) => {
     checkNode(node, "watch", "use watchQuery");
-    return watch(node, query, watchOptions, { timeLimit: limitOf(query, timeLimit) });
+    return watch(node, codec, query, watchOptions, { timeLimit: limitOf(query, timeLimit) });
   };
   const create = (name?: string) => Object.assign(new VersionedMachine<State>(definition, name), { [NAMED_CALLS]: table });
   const named = callsByName({ commands, queries }, table, codec, encode, methodOf);
@@ -156,9 +157,13 @@ function checkCall(codec: MachineCodec, name: string, args: unknown[], maxBytes:
   try {
     return prepareCall(codec, name, args, new SizeMeter(codec, maxBytes));
   } catch (error) {
-    if (!(error instanceof TooLarge)) throw error instanceof InvalidValue ? invalid(`${name}: ${error.message}`) : error;
-    const message = `the arguments of ${name} are too large: the limit is ${maxBytes} bytes, so split the call`;
-    throw new RaftError("tooLarge", message, { outcome: "not-executed", retry: "never" });
+    if (!(error instanceof TooLarge || error instanceof TooLargeForHeap))
+      throw error instanceof InvalidValue ? invalid(`${name}: ${error.message}`) : error;
+    const reason = error instanceof TooLarge ? `the limit is ${maxBytes} bytes, so split the call` : error.message;
+    throw new RaftError("tooLarge", `the arguments of ${name} are too large: ${reason}`, {
+      outcome: "not-executed",
+      retry: "never",
+    });
   }
 }
 

@@ -139,7 +139,7 @@ export class EventDelivery implements EventHandling {
     if (role !== "leader" || (this.#term === null && machine?.events === 0)) return;
     // A new leader first applies the acknowledgements that its predecessor logged, to avoid needless duplicates.
     const consistency = this.#term === null ? "linearizable" : "stale";
-    const events = await this.#node.read((applied) => eventsOf(applied as unknown as Applied), { consistency });
+    const events = await this.#node.read((applied) => eventsOf(applied as unknown as Applied), { consistency, isInternal: true });
     if (events === null || this.#state !== "open") return;
     this.#events = events;
     this.#term ??= newTerm(currentTerm, this.#handlers.size);

@@ -7,7 +7,8 @@ import type { ProposeOptions, ReadOptions } from "../../runtime/api/node.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
 import { type RoutedQuery, routedQueryOf, routeOptionsOf } from "../../runtime/facade/route.js";
 import type { Previous } from "../../runtime/host/routing/call.js";
-import type { MachineCodec } from "../values/codec.js";
+import { defaultCodec, type MachineCodec } from "../values/codec.js";
+import { checkDecodedSize, withinHeap } from "../values/heap-meter.js";
 import { decodeResult } from "../values/messages.js";
 import type { MachineCallOptions, WatchQueryOptions } from "./definition.js";
 import type { Functions } from "./query-table.js";
@@ -44,7 +45,7 @@ export function callsByName(
     };
     for (const name of commands.keys()) define(name, methodOf(target, name, options, key));
     for (const name of queries.keys())
-      define(name, async (...args) => decodeResult(codec, await callQuery(target, calls, encode(name, args), readOptions)));
+      define(name, async (...args) => decodeQueryResult(codec, await callQuery(target, calls, encode(name, args), readOptions)));
     return methods;
   }
 
@@ -70,7 +71,13 @@ function targetOf(method: string, given: unknown): WatchedNode {
 }
 
 async function* decoded(codec: MachineCodec, results: AsyncIterable<Uint8Array>): AsyncGenerator<unknown, void> {
-  for await (const result of results) yield decodeResult(codec, result);
+  for await (const result of results) yield decodeQueryResult(codec, result);
+}
+
+/** The member that has served the query has encoded its result without a copy, and may have a larger heap. */
+function decodeQueryResult(codec: MachineCodec, result: Uint8Array): unknown {
+  if (codec === defaultCodec) withinHeap(() => checkDecodedSize(result));
+  return decodeResult(codec, result);
 }
 
 async function callQuery(
@@ -95,7 +102,7 @@ function watchTarget(
   checkSize(message);
   const routed = routedQueryOf(target);
   if (routed !== undefined) return watchRoute(routed, calls, message, options);
-  return detached(() => watchMachine(target, queryOf(message), options, { timeLimit: calls.timeLimitOf(message) }));
+  return detached(() => watchMachine(target, defaultCodec, queryOf(message), options, { timeLimit: calls.timeLimitOf(message) }));
 }
 
 function checkSize({ length }: Uint8Array): void {

@@ -1,5 +1,6 @@
 /** Runs a definition's named queries on the member that serves them. Their messages and results have the format of commands. */
 import { createHash } from "node:crypto";
+import { detached } from "../../platform/process/async-context.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { MAX_QUERY_BYTES, type MachineInspection, type NamedCalls } from "../../runtime/api/named-calls.js";
 import type { Stopwatch, TimeLimit } from "../../runtime/api/time-limit.js";
@@ -7,6 +8,7 @@ import type { Command } from "../../runtime/api/typed-call.js";
 import { storedBehind } from "../drafts/plain-copy.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { describeThrown, Rejection } from "../values/errors.js";
+import { checkDecodedSize } from "../values/heap-meter.js";
 import {
   encodeFailure,
   encodeRejection,
@@ -71,12 +73,18 @@ export class QueryTable implements NamedCalls {
   #run(machine: VersionedMachine<object>, name: string, encodedArgs: Uint8Array, stopwatch: Stopwatch | undefined): Uint8Array {
     const query = this.#functions.queries.get(name);
     if (query === undefined) throw new TypeError("there is no such query");
+    if (this.#codec === defaultCodec) checkDecodedSize(encodedArgs);
     const args = decode(this.#codec, encodedArgs) as unknown[];
     // The details of a rejection can be part of the state, and must be copied out of it like a result.
     let isRejected = false;
     const encode: Finish<unknown> = (outcome, copy) => {
       const codec = this.#codec;
-      const copied = (): unknown => copy(new SizeMeter(codec, MAX_QUERY_BYTES));
+      const copied = (): unknown => {
+        const meter = new SizeMeter(codec, MAX_QUERY_BYTES);
+        const value = copy(meter);
+        meter.beforeRoundTrip();
+        return value;
+      };
       if (isRejected) return encodeRejection(codec, new Rejection(...(copied() as [string, unknown])));
       const bytes = codec === defaultCodec ? encodeResultInPlace(outcome, MAX_QUERY_BYTES, storedBehind) : null;
       return bytes ?? encodeResult(codec, copied());
@@ -87,7 +95,7 @@ export class QueryTable implements NamedCalls {
         isRejected = false;
         try {
           this.#objectName = machine.objectName;
-          return query.call(this.#self, state, ...args);
+          return detached(() => query.call(this.#self, state, ...args));
         } catch (error) {
           if (!(error instanceof Rejection)) throw error;
           isRejected = true;

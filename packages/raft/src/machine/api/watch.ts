@@ -7,8 +7,8 @@ import { interruptible } from "../../runtime/api/interruptible.js";
 import type { RaftNode, ReadOptions } from "../../runtime/api/node.js";
 import { DAY_MS, optionsOf, type Standing, standingOf, WHILE_STANDING } from "../../runtime/api/node-call-options.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
-import { copyDateOrBytes } from "../values/leaves.js";
-import { entriesOf, isObject, kindOf } from "../values/values.js";
+import type { MachineCodec } from "../values/codec.js";
+import { comparable } from "../values/comparable.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
 import { VersionedMachine } from "../versioned/machine.js";
 import type { DefinedMachine } from "../versioned/types.js";
@@ -119,7 +119,7 @@ export class ChangeFeed {
     };
     const consistency = { atLeast: this.#appliedIndex + 1, [WHILE_STANDING]: this.#standing };
     try {
-      await this.#node.read(advance, { consistency, timeoutMs: DAY_MS, signal });
+      await this.#node.read(advance, { consistency, timeoutMs: DAY_MS, signal, isInternal: true });
     } catch (error) {
       if (hasCode(error, "overloaded")) await this.timing.sleep(OVERLOAD_RETRY_MS);
       else if (!hasCode(error, "timeout") && !hasCode(error, "aborted")) throw error;
@@ -129,16 +129,6 @@ export class ChangeFeed {
 
 export function hasCode(error: unknown, code: RaftError["code"]): boolean {
   return error instanceof RaftError && error.code === code;
-}
-
-/** A copy of a result in which every container is a list, because `isDeepStrictEqual` ignores the order of keys. */
-function inOrder(value: unknown): unknown {
-  const kind = kindOf(value);
-  if (kind === null) return isObject(value) ? copyDateOrBytes(value) : value;
-  return [
-    kind,
-    kind === "array" ? (value as unknown[]).map(inOrder) : entriesOf(value as object).map((entry) => entry.map(inOrder)),
-  ];
 }
 
 /** A long restore, during which reads time out, must not end a watch. */
@@ -154,13 +144,14 @@ async function readAgain<Result>(node: WatchedNode, query: MachineQuery<Result>,
 
 export function watch<Result>(
   node: WatchedNode,
+  codec: MachineCodec,
   query: (state: never) => Result,
   options?: WatchQueryOptions,
   readOptions?: ReadOptions,
 ): AsyncGenerator<Result, void> {
   try {
     const ofMachine = ofState(query);
-    return stoppable(optionsOf("watch", options), (own) => watchMachine(node, ofMachine, own, readOptions));
+    return stoppable(optionsOf("watch", options), (own) => watchMachine(node, codec, ofMachine, own, readOptions));
   } catch (error) {
     return failing(error);
   }
@@ -198,6 +189,7 @@ export function stoppable<Result>(
 /** A generator resumes in the context of whoever asks for its next value, so the reads are bound to the caller of this function. */
 export function watchMachine<Result>(
   node: WatchedNode,
+  codec: MachineCodec,
   query: MachineQuery<Result>,
   options: WatchQueryOptions = {},
   readOptions: ReadOptions = {},
@@ -205,7 +197,7 @@ export function watchMachine<Result>(
   const read = bound((isFirst: boolean, own: ReadOptions) =>
     (isFirst ? readMachine : readAgain)(node, query, { ...readOptions, ...own }),
   );
-  return results(node, read, options);
+  return results(node, codec, read, options);
 }
 
 const UNMIGRATED = Symbol("unmigrated");
@@ -219,6 +211,7 @@ function ifUnmigrated(error: unknown): typeof UNMIGRATED {
 
 async function* results<Result>(
   node: WatchedNode,
+  codec: MachineCodec,
   read: (isFirst: boolean, options: ReadOptions) => Promise<Result>,
   { signal }: WatchQueryOptions,
 ): AsyncGenerator<Result, void> {
@@ -230,7 +223,7 @@ async function* results<Result>(
       const seen = feed.count;
       const result: Result | typeof UNMIGRATED = await read(last === null, { ...(signal && { signal }) }).catch(ifUnmigrated);
       if (isAborted()) return;
-      const listed = inOrder(result);
+      const listed = comparable(codec, result);
       if (result !== UNMIGRATED && (last === null || !isDeepStrictEqual(listed, last.listed))) {
         last = { listed };
         yield result;

@@ -22,7 +22,7 @@ export function replay(tree: StateTree, codec: MachineCodec, name: string, comma
     return refusingForeignData(() => run(tree, codec, command));
   } catch (error) {
     if (isStackOverflow(error)) throw error;
-    return encodeFailure(`the command ${name} failed and changed nothing: ${describeThrown(error)}`);
+    return encodeFailure(`the command ${name} failed and changed nothing: ${describeThrown(error, Number.POSITIVE_INFINITY)}`);
   }
 }
 

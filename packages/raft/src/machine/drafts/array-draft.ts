@@ -95,7 +95,7 @@ export class ArrayDraft extends Draft {
 
   /** Like `at`, for a scan from the first element. A long query's scan that gets far has quick steps, so few need to be timed. */
   inScan(index: number): unknown {
-    if (index < TIMED_STEPS || index % FROZEN_STEPS_PER_COUNT === 0 || !this.scope.sharesFrozen) this.scope.count(this);
+    if (index < TIMED_STEPS || index % FROZEN_STEPS_PER_COUNT === 0 || !this.scope.isLong) this.scope.count(this);
     return this.#read(index);
   }
 

@@ -1,9 +1,9 @@
 /**
  * Calls a user's function so that the state behaves like plain data, or the call fails.
  *
- * Proxies make the cost independent of the size of the state, but they cannot do everything. `structuredClone` refuses them, and
- * `util.isDeepStrictEqual` finds no contents in the proxy of a Map. The outcome of such a call is discarded, and the function is
- * called again with a real copy of that container.
+ * Proxies make the cost independent of the size of the state, but they cannot do everything. A saved reference to
+ * `structuredClone` refuses them, and `util.isDeepStrictEqual` finds no contents in the proxy of a Map. The outcome of such a call is
+ * discarded, and the function is called again with a real copy of that container.
  */
 import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import { Rejection } from "../values/errors.js";
@@ -11,6 +11,7 @@ import { InvalidValue, isPromise } from "../values/values.js";
 import { MODIFIED_BUILT_IN } from "./built-ins.js";
 import type { Draft } from "./draft.js";
 import { type DraftOptions, DraftScope } from "./scope.js";
+import { withCloneableDrafts } from "./structured-clone.js";
 
 /** After this many calls, each further one copies a level higher, so a loop over many containers ends with a copy of their parent. */
 const EXACT_COPIES = 3;
@@ -67,7 +68,7 @@ export function hasMessage(error: unknown, pattern: RegExp): boolean {
 
 function attempt<Result>(drafts: DraftScope, call: (state: object) => Result, stopwatch = NO_LIMIT): Outcome<Result> {
   try {
-    return { drafts, ok: true, result: stopwatch.time(() => call(drafts.state)) };
+    return { drafts, ok: true, result: stopwatch.time(() => withCloneableDrafts(() => call(drafts.state))) };
   } catch (error) {
     return { drafts, ok: false, error };
   }

@@ -27,6 +27,8 @@ export class MapCursor {
   #keysRead = 0;
   /** How many more stored values can be handed out without further checks. */
   #shared = 0;
+  /** A long query gets the frozen values themselves, because copying them would make its scan ten times slower. */
+  #mayShare = true;
   /** The keys that are looked up instead, because the map has been edited. */
   #others: Iterator<unknown, unknown> | null = null;
 
@@ -37,9 +39,23 @@ export class MapCursor {
     this.#stored = (draft.base as Map<unknown, unknown>)[wants]();
   }
 
+  /** What a search returns is often changed, for example to redact it, so it gets copies that reveal the write. */
+  find(...args: unknown[]): unknown {
+    return this.#search("find", args);
+  }
+
+  filter(...args: unknown[]): unknown {
+    return this.#search("filter", args);
+  }
+
+  #search(method: string, args: unknown[]): unknown {
+    this.#mayShare = false;
+    return Reflect.apply(Reflect.get(ITERATOR_PROTOTYPE, method) as () => unknown, this, args);
+  }
+
   /** This is kept short, so that V8 inlines it into a query's loop. */
   next(): Step {
-    if (this.#shared === 0 || this.#draft.isEdited || !this.#draft.scope.sharesFrozen) return this.#checkedNext();
+    if (this.#shared === 0 || this.#draft.isEdited || !this.#draft.scope.isLong) return this.#checkedNext();
     this.#shared -= 1;
     this.#position += 1;
     return this.#stored.next();
@@ -57,7 +73,8 @@ export class MapCursor {
         this.#others = draft.addedKeys();
         break;
       }
-      if (draft.scope.sharesFrozen && draft.isUnseenFrom(position) && mapsOfImmutables.has(draft.base)) {
+      draft.sharesValues ||= this.#mayShare && draft.scope.isLong && mapsOfImmutables.has(draft.base);
+      if (draft.sharesValues && draft.scope.isLong && draft.isUnseenFrom(position)) {
         this.#shared = Math.min(FROZEN_STEPS_PER_COUNT, (draft.base as Map<unknown, unknown>).size - this.#position);
         return step;
       }

@@ -43,10 +43,10 @@ export interface Scope {
   readonly placements: Placements;
   /** Limits the size of what `collect` copies. */
   readonly meter: Meter | undefined;
-  /** Whether a running query gets immutable values without proxies. */
-  readonly sharesFrozen: boolean;
+  /** Whether a running query has read so much that it gets records without proxies. */
+  readonly isLong: boolean;
   /**
-   * Creates what the function sees instead of an object in the state. It is the object itself if that is immutable, and undefined for a
+   * Creates what the function sees instead of an object in the state. It may be the object itself if that is read-only, and undefined for a
    * leaf in a command. A query changes nothing, so its copies of leaves can be kept like the views of containers.
    */
   view(base: object, parent: Draft | null, key: unknown): object | undefined;
@@ -102,6 +102,8 @@ export class Draft {
   readonly view: object;
   /** Whether the members may differ from those of `base`. */
   isEdited: boolean;
+  /** Set once an iterator hands out a map's frozen values. A lookup must then return the same objects. */
+  sharesValues = false;
   #touches: KeyedList<Touch> | null = null;
   #growth = 0;
   /** Whether the function has deleted or added a key. */

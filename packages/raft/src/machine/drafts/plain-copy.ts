@@ -63,7 +63,14 @@ export function addMembers(meter: Meter, container: object): void {
   if (Array.isArray(container))
     for (let index = headOf(container); index < container.length; index += 1) meter.add(container[index]);
   else if (container instanceof Set) for (const key of container) meter.add(key);
-  else
-    for (const entry of container instanceof Map ? container : Object.entries(unguarded(container)))
-      for (const each of entry) meter.add(each);
+  else if (container instanceof Map) for (const [key, value] of container) addEntry(meter, key, value);
+  else {
+    const object = unguarded(container);
+    for (const key in object) addEntry(meter, key, object[key as keyof object]);
+  }
+}
+
+function addEntry(meter: Meter, key: unknown, value: unknown): void {
+  meter.add(key);
+  meter.add(value);
 }

@@ -5,14 +5,14 @@ import { emptyLike } from "../values/capture.js";
 import { type Change, NONE } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes, copyLeaf, isSameLeaf } from "../values/leaves.js";
-import { mapsOfImmutables, unguarded } from "../values/read-only.js";
+import { unguarded } from "../values/read-only.js";
 import { put } from "../values/state-tree.js";
 import { entriesOf, keysOf, kindOf, type Meter, pathTo } from "../values/values.js";
 import { saveBuiltIns } from "./built-ins.js";
 import type { Draft, Purpose } from "./draft.js";
-import { areUnchanged, type Copies, frozenOrCopy } from "./frozen.js";
 import { checkInheritedKeys } from "./inherited-keys.js";
 import type { Pending } from "./pending-tree.js";
+import { RecordCopies } from "./record-copies.js";
 import { Placements } from "./stored-tree.js";
 import { createDraft, draftOfView, pendingOf, proxyOf, type ViewScope } from "./views.js";
 import { writeBack } from "./write-back.js";
@@ -24,14 +24,17 @@ export interface DraftOptions {
   readonly mayMove?: boolean;
   readonly meter?: Meter;
   readonly stopwatch?: Stopwatch | undefined;
-  /** After this many accesses, a query gets frozen records instead of proxies. */
+  /** After this many accesses, a query is *long*, and gets records without proxies. */
   readonly proxiedReads?: number;
+  /** Whether a query gets the root's member with this key as it is stored. */
+  readonly isLent?: ((key: unknown) => boolean) | undefined;
   /** The keys that `mayHaveMissedKey` is about. */
   readonly watchedKeys?: ReadonlySet<PropertyKey>;
 }
 
 /** Completes the message of an error. */
-export const READ_ONLY = "a query cannot change the state: use a command, change a plainCopy, or call toSorted instead of sort";
+const READ_ONLY = "a query cannot change the state: use a command, change a plainCopy, or call toSorted instead of sort";
+export const READ_ONLY_RECORD = `each record of the state is read-only, because ${READ_ONLY}`;
 
 export class DraftScope implements ViewScope {
   readonly root: object;
@@ -46,8 +49,9 @@ export class DraftScope implements ViewScope {
   unimitable: Draft | null = null;
   /** The proxy that the function received last. */
   latest: object | null = null;
-  /** Whether the function has received frozen records. */
-  hasSharedFrozen = false;
+  /** Whether the function may have received frozen records. */
+  wasLong = false;
+  readonly #isLent: ((key: unknown) => boolean) | undefined;
   readonly #stopwatch: Stopwatch | undefined;
   /** The containers of the state that the function gets as real copies, with everything in them. */
   readonly #copied: ReadonlySet<object> | null;
@@ -57,12 +61,12 @@ export class DraftScope implements ViewScope {
   #inheritedReads: Map<Draft, Set<string>> | null = null;
   /** For each copy that a query has received, a function that returns its path if it has changed. */
   #writeChecks: (() => string | null)[] | null = null;
-  #copiesInRecords: Copies | null = null;
+  #records: RecordCopies | null = null;
   #restoreBuiltIns: (() => boolean) | null = null;
   /** Spares a scan the slower test for a proxy. */
   #latestReal: object | null = null;
   #state: object | null = null;
-  /** It stays negative once it is, so that a value never has both a frozen view and a proxy. */
+  /** It stays negative once it is, so that a value never has two views. */
   #proxiedReads: number;
   #closedBecause: string | null = null;
   #staysUsable: ((draft: object) => boolean) | undefined;
@@ -78,6 +82,7 @@ export class DraftScope implements ViewScope {
     this.#stopwatch = options.stopwatch;
     this.#proxiedReads = options.proxiedReads ?? Number.POSITIVE_INFINITY;
     this.#watchedKeys = options.watchedKeys;
+    this.#isLent = options.isLent;
     this.#copied = copied;
     this.#copies = copied === null ? null : new Map();
     this.root = unguarded(root);
@@ -95,8 +100,8 @@ export class DraftScope implements ViewScope {
   }
 
   view(stored: object, parent: Draft | null, key: unknown): object | undefined {
-    const frozen = this.purpose === "query" ? this.#frozen(stored, parent) : undefined;
-    if (frozen !== undefined) return this.#real(frozen);
+    const record = this.purpose === "query" && parent !== null ? this.#withoutProxy(stored, parent, key) : undefined;
+    if (record !== undefined) return this.#real(record);
     const base = unguarded(stored);
     const kind = kindOf(base);
     if (kind === null && parent !== null) return this.purpose === "query" ? this.#real(this.#leaf(base, parent, key)) : undefined;
@@ -119,10 +124,10 @@ export class DraftScope implements ViewScope {
   }
 
   /** It ends with the call, because afterwards the state may have containers that are not frozen yet. */
-  get sharesFrozen(): boolean {
+  get isLong(): boolean {
     if (this.#proxiedReads >= 0 || this.#closedBecause !== null) return false;
-    if (!this.hasSharedFrozen) this.exposeBuiltIns();
-    this.hasSharedFrozen = true;
+    if (!this.wasLong) this.exposeBuiltIns();
+    this.wasLong = true;
     return true;
   }
 
@@ -131,11 +136,12 @@ export class DraftScope implements ViewScope {
     return value;
   }
 
-  #frozen(base: object, parent: Draft | null): object | undefined {
-    if (!this.sharesFrozen) return undefined;
-    if (parent?.kind === "map" && mapsOfImmutables.has(parent.base)) return base;
-    this.#copiesInRecords ??= [];
-    return frozenOrCopy(this.codec, base, this.#copiesInRecords);
+  #withoutProxy(stored: object, parent: Draft, key: unknown): object | undefined {
+    if (parent.parent === null && this.#closedBecause === null && this.#isLent?.(key) === true) return stored;
+    if (!this.isLong) return undefined;
+    if (parent.sharesValues) return stored;
+    this.#records ??= new RecordCopies(this.codec);
+    return this.#records.viewOf(stored);
   }
 
   #leaf(base: object, parent: Draft, key: unknown): object {
@@ -156,8 +162,7 @@ export class DraftScope implements ViewScope {
       const path = check();
       if (path !== null) this.failure ??= new TypeError(`${path} is read-only, because ${READ_ONLY}`);
     }
-    if (this.#copiesInRecords !== null && !areUnchanged(this.#copiesInRecords))
-      this.failure ??= new TypeError(`each Date, byte array, Map and Set of the state is read-only, because ${READ_ONLY}`);
+    if (this.#records?.areUnchanged === false) this.failure ??= new TypeError(READ_ONLY_RECORD);
   }
 
   readInherited(draft: Draft, key: string): void {

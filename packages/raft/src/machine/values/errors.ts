@@ -6,6 +6,7 @@ import { InvalidValue } from "./values.js";
 
 export const NOT_A_COMMAND = "the proposed bytes are not a command of this machine: use its client or prepare";
 export const RETURNED_PROMISE = "it returned a promise, but commands must be synchronous";
+const MAX_THROWN_LENGTH = 1000;
 
 /**
  * Throw it in a command to reject that command. Its changes are discarded, and the caller receives a Rejection with the same
@@ -36,10 +37,18 @@ export class CommandError extends Error {
 }
 matchAcrossCopies(CommandError, "CommandError");
 
-/** Describes what a command or a migration threw. */
-export function describeThrown(error: unknown): string {
-  if (error instanceof InvalidValue) return error.message;
-  return error instanceof Error ? `${textOf(error.name)}: ${textOf(error.message)}` : `it threw ${shown(error)}`;
+/** Describes what a user's function threw. The text is shortened, because a message can quote an argument of any size. */
+export function describeThrown(error: unknown, maxLength = MAX_THROWN_LENGTH): string {
+  if (error instanceof InvalidValue) return shortened(error.message, maxLength);
+  return shortened(
+    error instanceof Error ? `${textOf(error.name)}: ${textOf(error.message)}` : `it threw ${shown(error)}`,
+    maxLength,
+  );
+}
+
+/** Returns a copy of the start of a text. A slice or a concatenation would keep the texts that it was made from in the heap. */
+export function shortened(text: string, maxLength: number): string {
+  return Buffer.from(text.length > maxLength ? `${text.slice(0, maxLength)}…` : text).toString();
 }
 
 /** A command may have copied an argument into its error, and converting an arbitrary object to a string can throw. */

@@ -26,3 +26,8 @@ export function isSameLeaf(value: unknown, original: unknown): boolean {
   const isBytes = prototype === Uint8Array.prototype || prototype === Buffer.prototype;
   return isBytes && Buffer.compare(value as Uint8Array, original as Uint8Array) === 0;
 }
+
+/** These values are immutable, and their text says all about them. */
+export function isTemporal(leaf: object): leaf is { toJSON(): string } {
+  return Object.prototype.toString.call(leaf).startsWith("[object Temporal.");
+}

@@ -1,6 +1,6 @@
 /**
  * Makes a versioned machine's state read-only. A long query can then scan frozen records directly, and a stray `sort()` on
- * `machine.state` throws. Maps, sets, dates and bytes cannot be frozen, so queries never get those of the state itself.
+ * `machine.state` throws. Maps, sets and dates cannot be frozen, so only `node.read` gets those of the state itself. Nothing gets its bytes.
  */
 import { isObject, isOwnInLoop, kindOf } from "./values.js";
 
@@ -51,29 +51,49 @@ const guardedObjects = new WeakMap<object, object>();
 /** The maps of a state whose values are all immutable, once the state's short containers have been frozen. */
 export const mapsOfImmutables = new WeakSet<object>();
 
+/** A value consists only of primitives, plain objects and arrays. */
+export const IMMUTABLE = 0;
+/** It also has dates, maps or sets, whose methods refuse writes. */
+export const READ_ONLY = 1;
+/** It also has bytes or a custom codec's instances, which cannot be protected. */
+export const WRITABLE = 2;
+
 /**
- * Protects a value that nothing else refers to, and everything in it. Single bytes and a custom codec's leaves stay writable.
- * Returns whether the value is immutable, which means that it consists only of primitives, plain objects and arrays.
+ * Protects a value that nothing else refers to, and everything in it, and returns how far that has succeeded. If the value is an object,
+ * `writableKeys` receives the keys of its `WRITABLE` members.
  */
-export function makeReadOnly(value: unknown): boolean {
-  if (!isObject(value)) return true;
+export function makeReadOnly(value: unknown, writableKeys?: Set<unknown>): number {
+  if (!isObject(value)) return IMMUTABLE;
   const kind = kindOf(value);
   if (kind === null) {
-    if (Reflect.getPrototypeOf(value) === Date.prototype) Object.freeze(Object.setPrototypeOf(value, READ_ONLY_DATE));
-    else if (value instanceof Uint8Array) Object.defineProperties(value, BYTE_WRITES);
-    return false;
+    if (value instanceof Uint8Array) Object.defineProperties(value, BYTE_WRITES);
+    if (Reflect.getPrototypeOf(value) !== Date.prototype) return isReadOnlyDate(value) ? READ_ONLY : WRITABLE;
+    Object.freeze(Object.setPrototypeOf(value, READ_ONLY_DATE));
+    return READ_ONLY;
   }
-  let hasImmutables = true;
+  let weakest = IMMUTABLE;
   if (kind === "map") Object.defineProperties(value, MAP_WRITES);
   if (kind === "set") Object.defineProperties(value, SET_WRITES);
   else if (kind === "object") {
     // This loop is several times faster than one over `Object.values`.
-    for (const key in value) if (isOwnInLoop(value, key) && !makeReadOnly(value[key as keyof object])) hasImmutables = false;
+    for (const key in value) {
+      const protection = isOwnInLoop(value, key) ? makeReadOnly(value[key as keyof object]) : IMMUTABLE;
+      if (protection === WRITABLE) writableKeys?.add(key);
+      weakest = Math.max(weakest, protection);
+    }
   } else
-    for (const member of (value as unknown[] | Map<unknown, unknown>).values()) if (!makeReadOnly(member)) hasImmutables = false;
-  if (kind === "map" && hasImmutables) mapsOfImmutables.add(value);
+    for (const member of (value as unknown[] | Map<unknown, unknown>).values()) weakest = Math.max(weakest, makeReadOnly(member));
+  if (kind === "map" && weakest === IMMUTABLE) mapsOfImmutables.add(value);
   Object.freeze(value);
-  return hasImmutables && kind !== "map" && kind !== "set";
+  return kind === "map" || kind === "set" ? Math.max(weakest, READ_ONLY) : weakest;
+}
+
+/** A shallow copy of a read-only map or set. */
+export function copyOfCollection(collection: Map<unknown, unknown> | Set<unknown>): object {
+  if (collection instanceof Set) return Object.freeze(Object.defineProperties(new Set(collection), SET_WRITES));
+  const copy = Object.freeze(Object.defineProperties(new Map(collection), MAP_WRITES));
+  if (mapsOfImmutables.has(collection)) mapsOfImmutables.add(copy);
+  return copy;
 }
 
 /** Returns a read-only proxy for an object. `unguarded` leads back to the object. */

@@ -35,6 +35,7 @@ export interface RoundTrip {
  */
 export function roundTrip(codec: MachineCodec, value: unknown, path: string, depth = 0, meter?: Meter): RoundTrip {
   const tree = copyTree(value, path, depth, undefined, meter);
+  meter?.beforeRoundTrip?.();
   const result = encodeAndDecode(codec, tree, path);
   const found = difference(tree, result.copy, depth);
   if (found !== null) throw new InvalidValue(found(path));
@@ -69,6 +70,7 @@ export function checkedMembers(
   const copies = ordered.map((member): Member => [member[0], copier.copy(member[1], depth + 1)]);
   if (copier.isPreserved) return copies;
   inspector?.miss?.();
+  meter?.beforeRoundTrip?.();
   return roundTripMembers(codec, kind, copies, path, depth);
 }
 
@@ -127,7 +129,9 @@ export function encodeChecked(
   }
   const copier = new Copier(() => path, meter, inspector);
   const copy = Array.isArray(wrapper) ? wrapper.map((each) => copier.copy(each, 1)) : copier.copy(wrapper, 0);
-  return copier.isPreserved ? writeJson(copy) : roundTrip(codec, copy, path).bytes;
+  if (copier.isPreserved) return writeJson(copy);
+  meter?.beforeRoundTrip?.();
+  return roundTrip(codec, copy, path).bytes;
 }
 
 function encodeAndDecode(codec: MachineCodec, value: unknown, path: string): RoundTrip {

@@ -6,19 +6,23 @@
  */
 import { headOf } from "./arrays.js";
 import { defaultCodec, type MachineCodec } from "./codec.js";
+import { checkHeapCost, HeapMeter } from "./heap-meter.js";
 import { InvalidValue, isObject, type Meter } from "./values.js";
 
 /** A custom codec may be more compact by this factor. */
 const CUSTOM_CODEC_SLACK = 4;
+/** A round trip holds a copy, the codec's own form of it, and the decoded value. */
+const COPIES_IN_ROUND_TRIP = 3;
 
 export class TooLarge extends InvalidValue {}
 
-export class SizeMeter implements Meter {
+export class SizeMeter extends HeapMeter implements Meter {
   #left: number;
   readonly #limit: number;
   readonly #isDefaultCodec: boolean;
 
   constructor(codec: MachineCodec, maxBytes: number) {
+    super();
     this.#isDefaultCodec = codec === defaultCodec;
     this.#limit = this.#isDefaultCodec ? maxBytes : CUSTOM_CODEC_SLACK * maxBytes;
     this.#left = this.#limit;
@@ -28,14 +32,20 @@ export class SizeMeter implements Meter {
     return this.#limit - this.#left;
   }
 
-  /** Counts a key or a value, without its members. Throws TooLarge. */
-  add(value: unknown): void {
+  /** Counts a key or a value, without its members. Throws TooLarge or TooLargeForHeap. */
+  override add(value: unknown): void {
     if (typeof value === "string") this.#left -= value.length + 2;
     else if (typeof value === "bigint") this.#left -= value.toString(16).length;
     else if (!isObject(value)) this.#left -= 1;
     else if (Array.isArray(value)) this.#left -= value.length - headOf(value) + 1;
     else this.#left -= ArrayBuffer.isView(value) ? value.byteLength : 2;
     if (this.#left < 0) throw new TooLarge("the value is too large");
+    super.add(value);
+  }
+
+  /** The default codec also holds the encoding in the heap, as text. */
+  beforeRoundTrip(): void {
+    checkHeapCost(COPIES_IN_ROUND_TRIP * (this.heapBytes + (this.#isDefaultCodec ? this.used : 0)));
   }
 
   /** The default codec writes all of a class instance before that is refused. What a custom codec writes is unknown. */

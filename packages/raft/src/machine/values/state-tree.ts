@@ -4,16 +4,30 @@ import { DecodeError } from "../../core/bytes.js";
 import { headOf, LONG_ARRAY, rearrange, removeHead } from "./arrays.js";
 import { Capture, type SliceListener } from "./capture.js";
 import type { Change } from "./change.js";
-import { guarded, MAX_FROZEN_KEYS, makeReadOnly, mapsOfImmutables, unguarded, writableLeaf } from "./read-only.js";
+import {
+  copyOfCollection,
+  guarded,
+  IMMUTABLE,
+  MAX_FROZEN_KEYS,
+  makeReadOnly,
+  mapsOfImmutables,
+  READ_ONLY,
+  unguarded,
+  WRITABLE,
+  writableLeaf,
+} from "./read-only.js";
 import { isObject, type Kind, kindOfContainer, lookUp, setOwn, shallowCopy } from "./values.js";
 
 /** A member that serves no reads would otherwise freeze everything that has changed since its last snapshot in one step. */
 const MAX_THAWED = 16_384;
 const NO_CONTAINER = "has a change whose path leads to no container";
+const ANY_KEY = Symbol("any key");
 
 /** A container that may be changed in place, until the state is next read. */
 export interface Place {
   readonly parent: Place | null;
+  /** The key of the root's member that it is, or is inside. */
+  readonly rootKey: unknown;
   readonly depth: number;
   readonly kind: Kind;
   /** The container as its parent holds it. */
@@ -35,13 +49,17 @@ export class StateTree {
   /** Writable copies that a query does not freeze, so that appending to a journal needs no copy either. */
   readonly #longArrays = new Set<object>();
   #mustKeepArrays = false;
+  /** After `keepAll`, the maps, sets and guarded objects that have been copied since. Only those may change in place. */
+  #copiedSinceKept: WeakSet<object> | null = null;
+  /** The keys of the root under which a `WRITABLE` value has ever been stored. It has `ANY_KEY` instead if they are data. */
+  readonly #writableKeys = new Set<unknown>();
   /** Held weakly, because a snapshot can be abandoned without notice. */
   readonly #captures = new Set<WeakRef<Capture>>();
 
   /** Takes ownership of `root`. */
   constructor(root: object, isReadOnly: boolean) {
-    if (isReadOnly) makeReadOnly(root);
     this.#root = root;
+    if (isReadOnly && makeReadOnly(root, this.#writableKeys) === WRITABLE) this.#limitWritableKeys();
     this.isReadOnly = isReadOnly;
   }
 
@@ -60,6 +78,28 @@ export class StateTree {
   /** Keeps the next changes from reaching the arrays that a query has seen. */
   keepArrays(): void {
     this.#mustKeepArrays = true;
+  }
+
+  /** Keeps all later changes from reaching the containers that a query has seen. Each is copied before it first changes. */
+  keepAll(): void {
+    this.#freezeAll();
+    this.#copiedSinceKept = new WeakSet();
+  }
+
+  /** Whether nothing in the state can be written to. */
+  get isProtected(): boolean {
+    return this.#writableKeys.size === 0;
+  }
+
+  /** The same for one member of the root. */
+  isProtectedAt(key: unknown): boolean {
+    return !this.#writableKeys.has(key) && !this.#writableKeys.has(ANY_KEY);
+  }
+
+  #limitWritableKeys(): void {
+    if (kindOfContainer(this.#root) === "object" && this.#writableKeys.size <= MAX_FROZEN_KEYS) return;
+    this.#writableKeys.clear();
+    this.#writableKeys.add(ANY_KEY);
   }
 
   #freezeShort(): void {
@@ -145,7 +185,11 @@ export class StateTree {
     if (kind === "object") setOwn(target, key as string, value);
     else if (kind === "array") (target as unknown[])[Number(key) + headOf(target)] = value;
     else put(target, key, value);
-    if (isObject(value) && this.isReadOnly && !makeReadOnly(value) && place.isInMap) noteMutable(place);
+    const protection = this.isReadOnly ? makeReadOnly(value) : IMMUTABLE;
+    if (protection >= READ_ONLY && place.isInMap) noteMutable(place);
+    if (protection !== WRITABLE) return;
+    this.#writableKeys.add(place.parent === null ? key : place.rootKey);
+    this.#limitWritableKeys();
   }
 
   /** Captures the current state, in constant time. Call `release` when the capture is no longer needed. */
@@ -156,16 +200,20 @@ export class StateTree {
     return capture;
   }
 
-  /** Replaces the container with a copy if it is frozen. */
+  /** Replaces the container with a copy if it is frozen or kept. */
   #placeOf(stored: object, parent: Place | null, key: unknown, newKeys: number): Place {
     let container = stored;
     let target = unguarded(stored);
     const kind = kindOfContainer(target);
     if (kind === "object" && (target instanceof Date || target instanceof Uint8Array)) throw new DecodeError(NO_CONTAINER);
-    if (kind !== "map" && kind !== "set" && !Object.isExtensible(target)) {
-      target = kind === "array" ? Array.from(target as unknown[]) : shallowCopy(target);
+    const isCollection = kind === "map" || kind === "set";
+    const isKept = (isCollection || target !== stored) && this.#copiedSinceKept?.has(stored) === false;
+    if (isCollection ? isKept : isKept || !Object.isExtensible(target)) {
+      if (isCollection) target = copyOfCollection(target as Map<unknown, unknown> | Set<unknown>);
+      else target = kind === "array" ? Array.from(target as unknown[]) : shallowCopy(target);
       container = kind === "object" && Object.keys(target).length + newKeys > MAX_FROZEN_KEYS ? guarded(target) : target;
-      if (container === target) this.#thawed.add(target);
+      if (isCollection || container !== target) this.#copiedSinceKept?.add(container);
+      else this.#thawed.add(target);
       if (parent === null) this.#root = container;
       else {
         this.preserve(parent);
@@ -173,7 +221,8 @@ export class StateTree {
       }
     }
     const isInMap = kind === "map" || parent?.isInMap === true;
-    const place = { parent, depth: parent === null ? 0 : parent.depth + 1, kind, container, target, isInMap };
+    const rootKey = parent?.parent == null ? key : parent.rootKey;
+    const place = { parent, rootKey, depth: parent === null ? 0 : parent.depth + 1, kind, container, target, isInMap };
     if (isInMap && (target !== container || (kind === "array" && isLongArray(target)))) noteMutable(place);
     return place;
   }

@@ -23,7 +23,10 @@ export function prepareCall(codec: MachineCodec, name: string, args: readonly un
   if (codec !== defaultCodec) return encodeCommand(codec, name, args, meter);
   const copier = new Copier(argumentsPath, meter);
   const copies = withoutOmitted(args).map((each) => copier.copy(each, 1));
-  return copier.isPreserved ? new Call(name, copies, 4 + name.length + meter.used) : encodeCommand(codec, name, copies);
+  // The copies wait in the heap, so `maxPendingBytes` must bound them too.
+  if (copier.isPreserved) return new Call(name, copies, 4 + name.length + Math.max(meter.used, meter.heapBytes >>> 1));
+  meter.beforeRoundTrip();
+  return encodeCommand(codec, name, copies);
 }
 
 /** Returns the result to log. A result beyond `maxBytes` is encoded, so that it counts toward the entry's size as it does for any caller. */
@@ -38,6 +41,7 @@ export function keepResult(
   const copier = isPrimitive(result) ? null : new Copier(resultPath, meter, inspector);
   if (copier === null) meter.add(result);
   const copy = copier === null ? result : copier.copy(result, 1);
+  if (copier?.isPreserved === false) meter.beforeRoundTrip();
   if (copier?.isPreserved === false || meter.used - before > maxBytes) return encodeResult(defaultCodec, copy);
   call.result = copy;
   return NO_RESULT;

@@ -19,10 +19,12 @@ const CODE_OF_ZERO = 48;
 /** A value that cannot be replicated. The message says where it is. */
 export class InvalidValue extends Error {}
 
-/** Limits the size of a copy that is going to be encoded (size-meter.ts). */
+/** Limits the size of a copy (heap-meter.ts). Only the meter of a value that is going to be encoded has all methods (size-meter.ts). */
 export interface Meter {
   add(value: unknown): void;
-  addInside(leaf: object): void;
+  addInside?(leaf: object): void;
+  /** Called before the values that have been counted are encoded and decoded again. */
+  beforeRoundTrip?(): void;
 }
 
 /** The prototypes of containers, besides `Object.prototype`. A subclass is a leaf, because a copy would lose its methods. */
@@ -87,7 +89,7 @@ export function copyTree(
   const value = localized(given);
   const other = copyOther?.(value);
   const kind = kindOf(value);
-  if (kind === null) meter?.addInside(value);
+  if (kind === null) meter?.addInside?.(value);
   if (other !== undefined || kind === null) return other ?? value;
   checkDepth(depth, path);
   const copy = (member: unknown): unknown => copyTree(member, path, depth + 1, copyOther, meter);
@@ -102,7 +104,7 @@ export function copyTree(
   // Copy every own key, even one that the codec will drop, so that the round trip check can report it.
   const keys = keysOf(source);
   if (!Array.isArray(source)) for (const key of keys) meter?.add(key);
-  else if (meter !== undefined && source.length - keys.length > MAX_ENCODED_HOLES)
+  else if (meter?.beforeRoundTrip !== undefined && source.length - keys.length > MAX_ENCODED_HOLES)
     throw new InvalidValue(hasGaps(`a part of ${path || "the result"}`));
   const target = Array.isArray(source) ? withLength(source.length) : (Object.create(Reflect.getPrototypeOf(source)) as object);
   for (const key of keys) setOwn(target, key, copy(source[key]));

@@ -12,7 +12,7 @@ import type { DraftScope } from "../drafts/scope.js";
 import { keysOfView } from "../drafts/targets.js";
 import type { Change } from "../values/change.js";
 import { defaultCodec } from "../values/codec.js";
-import { NOT_A_COMMAND, RETURNED_PROMISE, Rejection } from "../values/errors.js";
+import { NOT_A_COMMAND, RETURNED_PROMISE, Rejection, shortened } from "../values/errors.js";
 import { encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
@@ -31,6 +31,8 @@ const REPAIR_NAME = "(repair)";
 /** A larger result of a typed call is logged. */
 const MAX_KEPT_BYTES = 1024;
 const MIN_METERED_BYTES = 4 * 1024 * 1024;
+/** Leaves space for the location of a thrown error, and for a hint. */
+const MAX_REASON_LENGTH = 1800;
 const WITH_DRAFTS = { keysOf: keysOfView };
 
 /** Why a command produced no entry of its own. */
@@ -57,7 +59,7 @@ export interface Ran {
 }
 
 export function failureOf({ title }: { readonly title: string }, reason: string): Failure {
-  return { message: `${title} failed and changed nothing: ${reason}` };
+  return { message: `${title} failed and changed nothing: ${shortened(reason, MAX_REASON_LENGTH)}` };
 }
 
 /** Runs the commands of one batch. */
@@ -153,10 +155,9 @@ export class CommandRunner {
     const failed = (reason: string): Failure => failureOf(work, reason);
     try {
       if (stopwatch.overrun !== null) return { ...failed(describeOverrun(stopwatch.overrun)), hasOverrun: true };
-      if (outcome.ok) return this.#succeeded(work, outcome.result, outcome.drafts, scope.steps);
+      if (outcome.ok) return this.#succeeded(work, outcome.result, outcome.drafts, scope);
       const { error } = outcome;
-      if (error instanceof BacklogFull) return { ...failed(error.message), code: "overloaded" };
-      if (error instanceof TooLarge) throw error;
+      if (error instanceof BacklogFull || error instanceof TooLarge) throw error;
       if (!(error instanceof Rejection)) return failed(`${describeFailure(error)}${this.#hint()}`);
       // A timer has no caller that could try again after the migration, so a check of the version must not discard it.
       if (before.length > 0 && scope.hasReadVersion && this.#applied.header.version < definition.versioning.version)
@@ -164,6 +165,7 @@ export class CommandRunner {
       const result = encodeRejection(definition.codec, error, outcome.drafts.meter);
       return { title: work.title, name: work.name, result, changes: [], steps: before };
     } catch (error) {
+      if (error instanceof BacklogFull) return { ...failed(error.message), code: "overloaded" };
       if (error instanceof TooLarge)
         return failed(
           `its changes, result, timers and events take far more than maxEntryBytes (${this.#context.maxEntryBytes}), or contain a cycle: return less, leave large containers in place, or split the work into several commands`,
@@ -179,8 +181,10 @@ export class CommandRunner {
     return new SizeMeter(this.#applied.definition.codec, Math.max(2 * this.#context.maxEntryBytes, MIN_METERED_BYTES));
   }
 
-  #succeeded(work: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Ran {
+  #succeeded(work: Work, result: unknown, drafts: DraftScope, scope: Scope): Ran {
     if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
+    scope.checkLimits();
+    const { steps } = scope;
     const changes = drafts.changes();
     drafts.checkPlaced();
     addUncopied(this.#newMeter(), changes);

@@ -1,4 +1,5 @@
 /** A versioned definition, and the `this` of its commands, migrations and repairs. */
+import { detached } from "../../platform/process/async-context.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import type { MachineCodec } from "../values/codec.js";
@@ -72,7 +73,7 @@ export class VersionedDefinition {
     });
   }
 
-  /** Calls `body`, during which `this` in a command refers to `scope`. */
+  /** Calls `body`, during which `this` in a command refers to `scope`. What it sets with `enterWith` ends with it. */
   within<Result>(scope: CommandScope, body: () => Result, stopwatch = NO_LIMIT, meter?: Meter): Result {
     const outer = this.#scope;
     const outerStopwatch = this.#stopwatch;
@@ -81,7 +82,7 @@ export class VersionedDefinition {
     this.#scope = scope;
     this.#stopwatch = stopwatch;
     try {
-      return body();
+      return detached(body);
     } finally {
       this.#scope = outer;
       this.#stopwatch = outerStopwatch;

@@ -129,6 +129,7 @@ export class Leader implements MachineLeader {
     if (this.#pipeline?.isApplied === false) this.#timers = new TimerQueue(this.#applied.timers);
     this.#pipeline = null;
     this.#keys.endPipeline();
+    this.#arena.release();
   }
 
   /** 52 random bits leave space to count up within the safe integers. */
@@ -278,7 +279,9 @@ export class Leader implements MachineLeader {
       return result;
     };
     const onCopied = yield* budget.plan(tree, "writable");
-    return { ...(yield* runMigration(definition, tree, { migrate, onCopied, version })), steps: scope.steps };
+    const migrated = yield* runMigration(definition, tree, { migrate, onCopied, version });
+    scope.checkLimits();
+    return { ...migrated, steps: scope.steps };
   }
 
   /**

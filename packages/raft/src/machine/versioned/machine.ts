@@ -49,7 +49,7 @@ import {
 import { KeyTable } from "./key-table.js";
 import { Leader } from "./leader.js";
 import { writableCopy } from "./migration.js";
-import { type Finish, runQuery } from "./query.js";
+import { type Finish, lendState, runQuery } from "./query.js";
 import { type Header, IncomingState, isVersionedSnapshot, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 import type { DefinedMachine } from "./types.js";
 
@@ -75,6 +75,8 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   discarded = 0;
   refusedReads = 0;
   isPristine = true;
+  /** What `state` returns during `node.read`, unless that is the state itself. */
+  #lentDraft: object | null = null;
   #incoming: IncomingState | null = null;
   /** Null before the first chunk of a snapshot. The chunks of a classic one are decoded together. */
   #restoring: RecordReader | Uint8Array[] | null = null;
@@ -88,8 +90,10 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   }
 
   get state(): State {
-    const root = this.tree.root as State;
-    return pendingMigration(this) === null ? root : without(root, this.#addedKeys(), this.#refuseRead);
+    // This also freezes the parts that a draft hands out as they are.
+    const { root } = this.tree;
+    const state = (this.#lentDraft ?? root) as State;
+    return pendingMigration(this) === null ? state : without(state, this.#addedKeys(), this.#refuseRead);
   }
 
   /** Replaying the commands from before a conversion would run today's code on them. */
@@ -230,6 +234,18 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
       if (this.refusedReads === refusedBefore && !hasCloned) throw error;
     }
     return this.#refuseRead();
+  }
+
+  lend<Result>(query: () => Result): Result {
+    return lendState(this.codec, this.tree, (draft) => {
+      const outer = this.#lentDraft;
+      this.#lentDraft = draft;
+      try {
+        return query();
+      } finally {
+        this.#lentDraft = outer;
+      }
+    });
   }
 
   /** The keys that reads must not touch before the pending migrations have run. Throws if nothing may be read until then. */

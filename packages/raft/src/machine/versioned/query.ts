@@ -1,16 +1,19 @@
 /**
  * Runs a query on a versioned machine's read-only state.
  *
- * Sloppy-mode code cannot tell that its writes to a frozen object have failed, so a query starts on drafts. A long scan of drafts would
- * exceed the time limit, so a long query goes on with frozen records (drafts/frozen.ts).
+ * A query starts on drafts, which refuse every write. A long scan of drafts would exceed the time limit, so a long query goes on with
+ * copies of the records (drafts/record-copies.ts). `node.read` is meant for scans, and gets the parts of the state that protect
+ * themselves as they are.
  */
+import { EXECUTOR } from "../../runtime/api/executor.js";
 import { describeOverrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import { ArrayDraft } from "../drafts/array-draft.js";
 import { AFTER_ITS_CALL, callWithDrafts, hasMessage } from "../drafts/call.js";
 import { copyOut } from "../drafts/plain-copy.js";
-import { READ_ONLY } from "../drafts/scope.js";
+import { READ_ONLY_RECORD } from "../drafts/scope.js";
 import type { MachineCodec } from "../values/codec.js";
-import { copyDateOrBytes } from "../values/leaves.js";
+import { HeapMeter, withinHeap } from "../values/heap-meter.js";
+import { copyDateOrBytes, isTemporal } from "../values/leaves.js";
 import type { StateTree } from "../values/state-tree.js";
 import { isPromise, type Meter } from "../values/values.js";
 
@@ -45,13 +48,13 @@ export function runQuery<Result>(
   try {
     // The query may have caught the error.
     if (stopwatch?.overrun != null) throw new Error(describeOverrun(stopwatch.overrun));
-    if (!outcome.ok && outcome.drafts.hasSharedFrozen && hasMessage(outcome.error, REFUSED_WRITE))
-      throw new TypeError(`a record, or its copy, is read-only, because ${READ_ONLY}`, { cause: outcome.error });
+    if (!outcome.ok && outcome.drafts.wasLong && hasMessage(outcome.error, REFUSED_WRITE))
+      throw new TypeError(READ_ONLY_RECORD, { cause: outcome.error });
     if (!outcome.ok) throw outcome.error;
     if (isPromise(outcome.result))
       throw new TypeError("the query returned a promise: it must be synchronous, because the state can change while it waits");
-    const copy = (meter?: Meter): Result => copyOut(outcome.result, "the query's result", ownLeaf, meter);
-    return finish === undefined ? copy() : finish(outcome.result, copy);
+    const copy = (meter: Meter): Result => copyOut(outcome.result, "the query's result", ownLeaf, meter);
+    return finish === undefined ? withinHeap(() => copy(new HeapMeter())) : finish(outcome.result, copy);
   } finally {
     // Drafts stay usable, because programs return class instances that refer to them. Long arrays change in place, however, so
     // they must either be preserved, or their drafts must fail instead of showing the wrong elements.
@@ -60,4 +63,37 @@ export function runQuery<Result>(
       draft instanceof ArrayDraft && draft.mayChangeInPlace && tree.revision !== revision;
     outcome.drafts.close(AFTER_ITS_CALL, (draft) => hasInstances || !isOutdated(draft));
   }
+}
+
+/** Runs the query of `node.read`. If the state has bytes or class instances, the query needs a draft, which copies those. */
+export function lendState<Result>(codec: MachineCodec, tree: StateTree, query: (draft: object | null) => Result): Result {
+  if (tree.isProtected) return copyOfLent(tree, query(null));
+  const isLent = (key: unknown): boolean => tree.isProtectedAt(key);
+  const outcome = callWithDrafts(tree.queryBase, { codec, purpose: "query", proxiedReads: PROXIED_READS, isLent }, query);
+  try {
+    if (!outcome.ok) throw outcome.error;
+    return copyOfLent(tree, outcome.result);
+  } finally {
+    outcome.drafts.close(AFTER_ITS_CALL, () => true);
+  }
+}
+
+/** What cannot be copied, such as an iterator, a function or a class instance, may refer to any container, so all of them are kept. */
+function copyOfLent<Result>(tree: StateTree, result: Result): Result {
+  let hasReferences = false;
+  const ownLeaf = (leaf: object): object => {
+    if (EXECUTOR in leaf)
+      throw new TypeError("the query returned the machine, whose state keeps changing: return a part of its state");
+    const copy = copyDateOrBytes(leaf);
+    hasReferences ||= copy === leaf && !isTemporal(leaf);
+    return copy;
+  };
+  const meter = new HeapMeter();
+  const add = (value: unknown): void => {
+    hasReferences ||= typeof value === "function";
+    meter.add(value);
+  };
+  const copy = withinHeap(() => copyOut(result, "the query's result", ownLeaf, { add }));
+  if (hasReferences) tree.keepAll();
+  return copy;
 }

@@ -7,6 +7,7 @@ import type { CommandScope } from "./definition.js";
 import type { BacklogName, Step } from "./entries.js";
 
 const MAX_BACKLOG_BYTES = 256 * 1024 * 1024;
+const BACKLOGS: readonly BacklogName[] = ["timers", "events"];
 
 /** A command would exceed the limit on timers or events. */
 export class BacklogFull extends Error {}
@@ -123,7 +124,8 @@ export class StagedBacklog {
 
 /** What one call has done to a backlog. */
 interface Own {
-  added: number;
+  /** The size of each item that it has added. */
+  readonly added: number[];
   readonly ended: Set<number>;
   /** The net change. */
   bytes: number;
@@ -144,7 +146,7 @@ export class Scope implements CommandScope {
 
   #ownOf(backlog: BacklogName): Own {
     this.#own ??= {};
-    this.#own[backlog] ??= { added: 0, ended: new Set(), bytes: 0 };
+    this.#own[backlog] ??= { added: [], ended: new Set(), bytes: 0 };
     return this.#own[backlog];
   }
 
@@ -157,29 +159,42 @@ export class Scope implements CommandScope {
     return this.#staged.applied.header.version;
   }
 
-  /** A command may always replace the items that it ends. Otherwise, recurring timers that reach a limit could never fire again. */
   add(backlog: BacklogName, delayMs: number, message: Uint8Array): number {
     const staged = this.#staged;
     const own = this.#ownOf(backlog);
-    const count = staged.count(backlog) + own.added;
-    if (own.added >= own.ended.size && count >= staged.applied.definition.versioning.limits[backlog])
-      throw new BacklogFull(`${count} ${backlog} are pending (limits.${backlog}): try again later`);
-    const bytes = own.bytes + message.length;
-    if (bytes > 0 && staged.bytes(backlog) + bytes > MAX_BACKLOG_BYTES)
-      throw new BacklogFull(`the pending ${backlog} would take more than 256 MiB: try again later`);
-    own.bytes = bytes;
+    own.bytes += message.length;
+    const id = staged.nextId(backlog) + own.added.push(message.length) - 1;
     this.steps.push({ kind: "add", backlog, at: Math.max(0, Math.ceil(Date.now() + delayMs)), message });
-    return staged.nextId(backlog) + own.added++;
+    // The call may still end all earlier items, so this only stops an endless loop.
+    this.#check(backlog, 0, 0);
+    return id;
+  }
+
+  /** Throws BacklogFull if the call leaves too many items behind. The order in which it has added and ended them does not matter. */
+  checkLimits(): void {
+    if (this.#own === null) return;
+    for (const backlog of BACKLOGS) this.#check(backlog, this.#staged.count(backlog), this.#staged.bytes(backlog));
+  }
+
+  /** A call may always replace the items that it ends. Otherwise, recurring timers that exceed a lowered limit could never fire again. */
+  #check(backlog: BacklogName, earlierCount: number, earlierBytes: number): void {
+    const { added, ended, bytes } = this.#ownOf(backlog);
+    const growth = added.length - ended.size;
+    const limit = this.#staged.applied.definition.versioning.limits[backlog];
+    if (growth > 0 && earlierCount + growth > limit)
+      throw new BacklogFull(`more than ${limit} ${backlog} would be pending (limits.${backlog}): try again later`);
+    if (bytes > 0 && earlierBytes + bytes > MAX_BACKLOG_BYTES)
+      throw new BacklogFull(`the pending ${backlog} would take more than 256 MiB: try again later`);
   }
 
   remove(backlog: BacklogName, id: number): boolean {
     const own = this.#ownOf(backlog);
-    const item = this.#staged.get(backlog, id);
-    const nextId = this.#staged.nextId(backlog);
-    const isOwn = Number.isInteger(id) && id >= nextId && id < nextId + own.added;
-    if ((item === undefined && !isOwn) || own.ended.has(id)) return false;
+    const bytes = Number.isInteger(id)
+      ? (this.#staged.get(backlog, id)?.message.length ?? own.added[id - this.#staged.nextId(backlog)])
+      : undefined;
+    if (bytes === undefined || own.ended.has(id)) return false;
     own.ended.add(id);
-    own.bytes -= item?.message.length ?? 0;
+    own.bytes -= bytes;
     this.steps.push({ kind: "remove", backlog, id });
     return true;
   }

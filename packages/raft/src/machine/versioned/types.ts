@@ -6,7 +6,7 @@ import type { StateMachine } from "../../runtime/api/state-machine.js";
 /** One member's instance of a machine from `defineMachine`. */
 export interface DefinedMachine<State> extends StateMachine {
   /**
-   * The live state, for fast reads and for invariants in the simulator. It is read-only. Do not keep references into it. While this
+   * The state, for scans in `node.read` and for invariants in the simulator. It is read-only, and valid only during that call. While this
    * member's code is waiting for a migration, it throws with the reason `migrationPending`, and `node.read` waits.
    */
   readonly state: State;

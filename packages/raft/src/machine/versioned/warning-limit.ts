@@ -1,11 +1,13 @@
 /** Limits the warnings about each subject, such as a command, so that one noisy bug can neither flood the log nor hide another. */
+import { crc32 } from "node:zlib";
 
 const WINDOW_MS = 60_000;
 const MAX_PER_WINDOW = 3;
 
 interface Window {
   readonly start: number;
-  readonly reported: Set<string>;
+  /** The checksums of the messages, because each object keeps its windows. */
+  readonly reported: Set<number>;
   omitted: number;
 }
 
@@ -28,11 +30,12 @@ export class WarningLimit {
       window = { start: now, reported: new Set(), omitted: 0 };
       this.#windows.set(subject, window);
     }
-    if (window.reported.has(message) || window.reported.size >= MAX_PER_WINDOW) {
+    const checksum = crc32(message);
+    if (window.reported.has(checksum) || window.reported.size >= MAX_PER_WINDOW) {
       window.omitted += 1;
       return;
     }
-    window.reported.add(message);
+    window.reported.add(checksum);
     this.#warn(message + note);
   }
 }

@@ -76,6 +76,8 @@ export interface Executor {
   refusalIn?(result: Uint8Array): RaftError | null;
   /** The number of slots in an entry's result (slots.ts), or 0 if it has a single result. It must not refer to the state. */
   readonly slotsIn: (data: Uint8Array) => number;
+  /** Runs a program's query of `node.read`, so that it cannot change the state, and its result does not change with the state. */
+  lend?<Result>(query: () => Result): Result;
   status(): Omit<MachineStatus, "waitingFor">;
   /** Compares the state with that of another instance from the same factory. */
   hasStateOf?(other: StateMachine): boolean;

@@ -61,7 +61,7 @@ const CHANGE = { ...REQUEST, expectedIndex: INDEX, force: FORCE, onProgress: FUN
 
 const NODE_CALL_OPTIONS = {
   propose: { ...COMMAND, onlyInTerm: INDEX, session: position },
-  read: { ...REQUEST, consistency, ...checkedLater(["timeLimit"]) },
+  read: { ...REQUEST, consistency, ...checkedLater(["timeLimit", "isInternal"]) },
   openSession: { ...REQUEST, expireAfterMs: numberFrom(1, 7 * DAY_MS), keepAlive: BOOLEAN, resume },
   "a session's call": COMMAND,
   transferLeadership: { ...REQUEST, to: STRING },

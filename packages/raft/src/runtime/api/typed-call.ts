@@ -10,7 +10,7 @@ export abstract class TypedCall {
   readonly name: string;
   /** A copy that nothing else refers to. */
   readonly args: readonly unknown[];
-  /** A lower bound on the size of the encoded command. */
+  /** What the call counts toward limits: a lower bound on its encoded size, or half of what it takes in the heap if that is more. */
   readonly length: number;
   /** A small result of a command that has run in this process. The log then has `undefined` in its place. */
   result: unknown;

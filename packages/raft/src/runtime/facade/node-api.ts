@@ -9,6 +9,7 @@
 import { submitWaitingQuery } from "../group/waiting-reads.js";
 import "../api/dispose-symbols.js";
 import { RaftError } from "../api/errors.js";
+import { executorOf } from "../api/executor.js";
 import { invalid, shown } from "../api/given-options.js";
 import { interruptible } from "../api/interruptible.js";
 import type {
@@ -157,9 +158,10 @@ function read<Machine extends StateMachine, T>(
   query: Query<Machine, T>,
   options: ReadOptions | undefined,
 ): Promise<T> {
-  const { consistency = "linearizable", timeoutMs, signal, timeLimit } = optionsOf("read", options);
+  const { consistency = "linearizable", timeoutMs, signal, timeLimit, isInternal } = optionsOf("read", options);
   if (typeof query !== "function")
     return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
+  const run = timeLimit !== undefined || isInternal === true || node.running?.execution === null ? query : lending(query);
   let scope: AsyncScope | null = null;
   const submit: Submit<T> = (settle) => {
     const giveUp = submitWaitingQuery(
@@ -169,7 +171,7 @@ function read<Machine extends StateMachine, T>(
       (machine, stopwatch) => {
         // An error of the query rejects the read, instead of failing the node.
         try {
-          return scope === null ? query(machine, stopwatch) : scope.runInAsyncScope(query, undefined, machine, stopwatch);
+          return scope === null ? run(machine, stopwatch) : scope.runInAsyncScope(run, undefined, machine, stopwatch);
         } catch (error) {
           return new Thrown(error);
         }
@@ -187,6 +189,14 @@ function read<Machine extends StateMachine, T>(
     return giveUp;
   };
   return promisedInPlace(signal, submit);
+}
+
+/** A defined machine protects its state from a program's query, and the query's result from later commands. */
+function lending<Machine extends StateMachine, T>(query: Query<Machine, T>): Query<Machine, T> {
+  return (machine, stopwatch) => {
+    const executor = executorOf(machine);
+    return executor?.lend === undefined ? query(machine, stopwatch) : executor.lend(() => query(machine, stopwatch));
+  };
 }
 
 /** Does not wait until the directory is released, because a disk that has failed may never respond. */

@@ -137,8 +137,8 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD11",
       title: "a long query gets a mutable value that was stored in a map of frozen records",
-      find: "!makeReadOnly(value) && place.isInMap) noteMutable(place);",
-      replace: "!makeReadOnly(value) && place.isInMap) void place;",
+      find: "READ_ONLY && place.isInMap) noteMutable(place);",
+      replace: "READ_ONLY && place.isInMap) void place;",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/differential", [
@@ -239,18 +239,12 @@ export const MACHINE: readonly Mutant[] = [
       replace: "drafts.failure !== undefined ?",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/drafts/frozen.ts", "machine/refusals", [
-    {
-      id: "OM09",
-      title: "a long query's write to a record with a date vanishes",
-      find: "object : Object.freeze(copy)",
-      replace: "object : copy",
-    },
+  ...bugsIn("packages/raft/src/machine/drafts/record-copies.ts", "machine/refusals", [
     {
       id: "OM18",
-      title: "a long query's write to a Date, to bytes, or to a small Map or Set vanishes",
-      find: "copies.push(copy, original);",
-      replace: "copies.push(original, original);",
+      title: "a long query's write to a record vanishes",
+      find: "this.#pairs.push(copy as object, record);",
+      replace: "this.#pairs.push(record, record);",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/drafts/views.ts", "machine/refusals", [

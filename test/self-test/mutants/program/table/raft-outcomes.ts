@@ -117,14 +117,14 @@ export const OUTCOMES: readonly Mutant[] = [
     {
       id: "OU27",
       title: "the timers of one command share an ID",
-      find: "return staged.nextId(backlog) + own.added++;",
-      replace: "own.added += 1;\nreturn staged.nextId(backlog);",
+      find: "own.added.push(message.length) - 1;",
+      replace: "Math.sign(own.added.push(message.length)) - 1;",
     },
     {
       id: "OU28",
       title: "a command cannot cancel a timer that it has just set",
-      find: "(item === undefined && !isOwn)",
-      replace: "item === undefined",
+      find: "own.added[id - this.#staged.nextId(backlog)]",
+      replace: "undefined",
     },
     {
       id: "OU29",
@@ -141,7 +141,7 @@ export const OUTCOMES: readonly Mutant[] = [
     {
       id: "OU31",
       title: "a recurring timer at the limit cannot set its successor",
-      find: "own.added >= own.ended.size && ",
+      find: "growth > 0 && ",
       replace: "",
       caughtBy: { file: "machine/versioned", test: "at limits.timers, a recurring timer still fires" },
     },

@@ -12,7 +12,7 @@ import type { Entry, Index, Micros, Term } from "../../../core/types.js";
 import { executorOf, malformedEntry, type WithExecutor } from "../../api/executor.js";
 import { countSlots, Slots } from "../../api/slots.js";
 import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../../api/state-machine.js";
-import type { Clock } from "../../ports.js";
+import { type Clock, contextsOf } from "../../ports.js";
 import { type AppliedSlots, type SessionReply, type SessionStep, SessionTable } from "../session-table/table.js";
 import { freezeSessions } from "../session-table/table-codec.js";
 import { SLICE_MICROS } from "../shared/time-slices.js";
@@ -78,7 +78,7 @@ export class MachineRunner<Machine extends StateMachine> {
   #work: Work | null = null;
   /** The last entry that the state includes, at least in part. Null in the offline tools, which run no core to compare it with. */
   #index: Index | null = null;
-  readonly #clock: Pick<Clock, "now">;
+  readonly #clock: Pick<Clock, "contexts" | "now">;
   #stepStart: Micros = 0;
 
   /** `context` is needed only for an on-disk state machine, and `clock` only where a long step would delay heartbeats. */
@@ -86,7 +86,7 @@ export class MachineRunner<Machine extends StateMachine> {
     machine: Machine,
     sessions: SessionTable = new SessionTable(),
     context: DurableContext | null = null,
-    clock: Pick<Clock, "now"> = { now: () => 0 },
+    clock: Pick<Clock, "contexts" | "now"> = { now: () => 0 },
   ) {
     this.#clock = clock;
     this.#machine = machine;
@@ -218,9 +218,8 @@ export class MachineRunner<Machine extends StateMachine> {
   applyNext(): boolean {
     const work = this.#work;
     if (work === null) return true;
-    const { entries, commands } = work.batch;
     this.#stepStart = this.#clock.now();
-    const step = guardApply("applyInSteps", entries, commands, () => work.steps.next());
+    const step = this.#call("applyInSteps", work.batch, () => work.steps.next());
     if (step.done !== true) return false;
     const results = this.#accept(step.value, work.batch);
     this.#work = null;
@@ -229,9 +228,9 @@ export class MachineRunner<Machine extends StateMachine> {
   }
 
   #begin(batch: Batch, applied: AppliedCallback, commit: (() => void) | null): boolean {
-    const { entries, commands } = batch;
+    const { commands } = batch;
     if (commands.length > 0 && this.#machine.applyInSteps !== undefined) {
-      const steps = guardApply("applyInSteps", entries, commands, () => this.#stepsOf(commands));
+      const steps = this.#call("applyInSteps", batch, () => this.#stepsOf(commands));
       if (steps !== undefined) {
         this.#work = { batch, steps, applied, commit };
         return this.applyNext();
@@ -249,10 +248,15 @@ export class MachineRunner<Machine extends StateMachine> {
   }
 
   #applySync(batch: Batch): Results {
-    const { entries, commands } = batch;
+    const { commands } = batch;
     if (commands.length === 0) return [];
-    const returned = guardApply("apply", entries, commands, () => this.#machine.apply(commands));
+    const returned = this.#call("apply", batch, () => this.#machine.apply(commands));
     return this.#accept(returned, batch);
+  }
+
+  /** Each call has its own async scope, so that what it sets with `enterWith` ends with it. */
+  #call<Result>(method: string, { entries, commands }: Batch, body: () => Result): Result {
+    return guardApply(method, entries, commands, () => contextsOf(this.#clock).detached(body));
   }
 
   #accept(returned: unknown, { entries, commands }: Batch): Results {
