@@ -227,6 +227,8 @@ describe("the secret", () => {
     [["--secret-file", file(Buffer.alloc(64, 0x80))], {}, "is not valid UTF-8"],
     [["--secret-file", file(Buffer.from(SECRET, "utf16le"))], {}, "is not a text file"],
     [["--secret-file", file(Buffer.from(`${SECRET}é`, "latin1"))], {}, "save it as UTF-8"],
+    [["--secret-file", file(`// the peer secret of this environment\n${SECRET}\n`)], {}, "contains a comment"],
+    [["--secret-file", file(`${SECRET} # since May\n`)], {}, "contains a comment"],
     [["--peer-cert-file", "a.crt"], { QUORATE_SECRET: SECRET }, "secret and --peer-cert-file are both set"],
   ])("is rejected without being shown: %#", async (words, variables, message) => {
     const { code, text } = await quorate(["serve", ...words], { ...BASE, ...variables });

@@ -12,6 +12,7 @@ import { Endpoint, helloOf, introduce } from "./tcp-world.js";
 
 const OLD = "0123456789abcdef".repeat(4);
 const NEW = "fedcba9876543210".repeat(4);
+const PHRASE = "staple orbit lantern mosaic velvet anchor";
 const folder = new CertificateFolder();
 const things: { close(): unknown }[] = [];
 
@@ -36,6 +37,9 @@ describe("peers", () => {
     ["a secret that was saved with a BOM and CRLF", OLD, `\uFEFF${OLD}\r\n`],
     ["the first step of a rotation", OLD, [OLD, NEW]],
     ["the second step of a rotation", `${OLD},${NEW}`, `${NEW}\n${OLD}`],
+    ["a passphrase in a list, and on a line of its own", [PHRASE, OLD], `${PHRASE}\n`],
+    ["a passphrase after a comma", `${OLD}, ${PHRASE}`, [PHRASE, OLD]],
+    ["random keys that start like comments", `//${OLD}\n#${NEW}`, [`#${NEW}`, `//${OLD}`]],
     ["the third step of a rotation", [NEW, OLD], NEW],
   ])("connect with %s", async (_, first, second) => {
     const [a, b] = [await endpoint("a", { secret: first }), await endpoint("b", { secret: second })];
@@ -145,6 +149,14 @@ describe("the option", () => {
   test.each([
     [{ secret: "hunter2" }, "secret has 7 characters, but needs at least 32: generate one with: openssl rand -hex 32"],
     [{ secret: `${OLD},hunter2` }, "secret 2 of 2"],
+    [{ secret: `// the peer secret of this environment\n${OLD}\n` }, "secret contains a comment"],
+    [{ secret: "# the peer secret of this environment\n" }, "secret contains a comment"],
+    [{ secret: `${OLD} # since May` }, "secret contains a comment"],
+    [{ secret: "hunter2 // replace this with a random secret" }, "secret contains a comment"],
+    [{ secret: `The peer secret of this environment\r${OLD}` }, "secret has several lines"],
+    [{ secret: [NEW, `${PHRASE}\n${OLD}`] }, "secret has several lines"],
+    [{ secret: `${"-".repeat(40)}\n${OLD}` }, "secret has several lines"],
+    [{ secret: `-----BEGIN OPENSSH PRIVATE KEY-----\n${OLD}\n-----END OPENSSH PRIVATE KEY-----\n` }, "secret contains PEM data"],
     [{ secret: " \n" }, "secret is empty"],
     [{ secret: [] }, "secret is empty"],
     [{ secret: null }, "must be a string"],

@@ -5,6 +5,8 @@ import { conflictingOptions, invalidOption } from "./given-options.js";
 const MIN_SECRET_LENGTH = 32;
 const MAX_SECRETS = 8;
 const GENERATE_HINT = "generate one with: openssl rand -hex 32";
+/** Removing text changes which keys a member uses, so it could disconnect the member from its peers. */
+const ROTATE_HINT = "If a running cluster already uses this value, rotate its secret first (docs/guides/security.md)";
 
 /**
  * The pre-shared key for a server's `peerAutoTls`. It is public, so it proves nothing about a peer, exactly like a self-signed
@@ -23,8 +25,11 @@ export function checkSecret(given: unknown, tlsOption: string | null): readonly 
   const wrong = (problem: string): Error => invalidOption("secret", undefined, problem);
   const texts: readonly unknown[] = Array.isArray(given) ? given : [given];
   if (!texts.every((text) => typeof text === "string")) throw wrong(`must be a string or a list of strings: ${GENERATE_HINT}`);
-  // Files and environment variables often add a byte order mark or a final line break, and not on every member.
-  const secrets = texts.flatMap((text) => text.split(/[,\r\n]/).map((part) => part.trim())).filter((part) => part !== "");
+  for (const text of texts) {
+    const objection = objectionToText(text);
+    if (objection !== null) throw wrong(`${objection}. ${ROTATE_HINT}`);
+  }
+  const secrets = texts.flatMap(secretsIn);
   const [first, ...others] = secrets;
   if (first === undefined) throw wrong(`is empty: ${GENERATE_HINT}`);
   if (secrets.length > MAX_SECRETS)
@@ -35,4 +40,27 @@ export function checkSecret(given: unknown, tlsOption: string | null): readonly 
     throw wrong(`${which}has ${secrets[short]?.length} characters, but needs at least ${MIN_SECRET_LENGTH}: ${GENERATE_HINT}`);
   }
   return [first, ...others];
+}
+
+/** Files and environment variables often add a byte order mark or a final line break, and not on every member. */
+function secretsIn(text: string): readonly string[] {
+  return text
+    .split(/[,\r\n]/)
+    .map((part) => part.trim())
+    .filter((part) => part !== "");
+}
+
+/**
+ * Each part of a text is a key that admits a peer, so a comment or heading from a template would admit anyone who knows the template.
+ * Such text is refused rather than removed, because removing it would derive another key than the running members have.
+ */
+function objectionToText(text: string): string | null {
+  if (text.includes("-----BEGIN ")) return `contains PEM data, but must be a random string: ${GENERATE_HINT}`;
+  const secrets = secretsIn(text);
+  if (secrets.some((secret) => /\s(?:#|\/\/|;)|^(?:#|\/\/|;).*\s/.test(secret)))
+    return "contains a comment, which would count as a secret or as part of one: remove the comment";
+  // A line without a letter or digit is a separator, such as a row of dashes.
+  if (/[\r\n]/.test(text.trim()) && secrets.some((secret) => /\s|^[^\p{L}\p{N}]+$/u.test(secret)))
+    return "has several lines, and one of them contains whitespace or only punctuation, as a heading does: every line counts as a secret, so remove that line";
+  return null;
 }
