@@ -18,7 +18,10 @@ export interface AuthOptions {
 export interface JwtOptions {
   /** RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA, HS256, HS384 or HS512. */
   readonly algorithm: string;
-  /** PEM file with the private key, or a file with the secret for HS256, HS384 and HS512. Without it, the member only verifies. */
+  /**
+   * PEM file with the private key. Without it, the member only verifies. For HS256, HS384 and HS512, a file with a random secret of
+   * at least 32, 48 or 64 bytes.
+   */
   readonly privateKeyFile?: string;
   /** PEM file with the public key or a certificate. Defaults to the public part of the private key. */
   readonly publicKeyFile?: string;

@@ -19,14 +19,14 @@ const KEY_TYPES: ReadonlyMap<string, string> = new Map([
   ...["HS256", "HS384", "HS512"].map((name) => [name, "secret"] as const),
 ]);
 
-export function authSettingsOf(options: AuthOptions | undefined): AuthSettings {
+export function authSettingsOf(options: AuthOptions | undefined, allowsShortHmacKey = false): AuthSettings {
   if (options === undefined) return DEFAULT_AUTH_SETTINGS;
   const defaults = DEFAULT_AUTH_SETTINGS;
   const { tokenTtlMs = defaults.tokenTtlMs, bcryptCost = defaults.bcryptCost, certificateUsers = true, jwt } = options;
-  return { tokenTtlMs, bcryptCost, certificateUsers, jwt: jwt === undefined ? null : jwtKeysOf(jwt) };
+  return { tokenTtlMs, bcryptCost, certificateUsers, jwt: jwt === undefined ? null : jwtKeysOf(jwt, allowsShortHmacKey) };
 }
 
-function jwtKeysOf(options: JwtOptions): JwtKeys {
+function jwtKeysOf(options: JwtOptions, allowsShortHmacKey: boolean): JwtKeys {
   const { algorithm, privateKeyFile, publicKeyFile } = options;
   const needed = KEY_TYPES.get(algorithm);
   if (needed === undefined)
@@ -34,6 +34,12 @@ function jwtKeysOf(options: JwtOptions): JwtKeys {
   if (needed === "secret") {
     if (privateKeyFile === undefined) throw invalid(`the JWT algorithm ${algorithm} needs a private key file with the secret`);
     const secret = readKey(privateKeyFile, "a secret", secretKey);
+    // RFC 7518, section 3.2. Whoever holds one token can test guesses offline, and then sign a token for root.
+    const [bytes, minBytes] = [secret.symmetricKeySize ?? 0, Number(algorithm.slice("HS".length)) / 8];
+    if (bytes < minBytes && !allowsShortHmacKey)
+      throw invalid(
+        `the JWT key ${privateKeyFile} has ${bytes} ${bytes === 1 ? "byte" : "bytes"}, but ${algorithm} needs at least ${minBytes}: generate one with \`openssl rand -hex ${minBytes}\`, and give it to every member`,
+      );
     return { algorithm, signing: secret, verifying: secret };
   }
   const signing =

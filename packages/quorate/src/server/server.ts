@@ -99,6 +99,8 @@ export interface ServerExtras extends OpenExtras {
   readonly peerPort?: boolean;
   /** As in etcd, accepts peer certificates without an extended key usage even if their CA also signs those of clients. */
   readonly allowsSharedCa?: boolean;
+  /** As in etcd, accepts an HMAC key for JWTs that is shorter than its hash. */
+  readonly allowsShortHmacKey?: boolean;
   /** Whether `localHttp` may be called. */
   readonly hasLocalSocket?: boolean;
   /** If true, a new member holds back gRPC clients until it has caught up, as in etcd. They would otherwise see an empty store. */
@@ -149,7 +151,7 @@ export function emitWarning(message: string): void {
 export async function openServer(given: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {
   const warn = extras.warn ?? emitWarning;
   const options = readServerOptions(given);
-  const listenClient = checkServerOptions(options, extras.clientPort);
+  const listenClient = checkServerOptions(options, extras.clientPort, extras.allowsShortHmacKey);
   const memoryLimitBytes = availableMemory(options.memoryBytes);
   const memory = planMemory(memoryLimitBytes);
   checkFits(options.directory, memory.maxDataBytes);
@@ -271,7 +273,7 @@ async function openFrontEnd(setup: Setup) {
     electionTimeoutMs,
     watch: { memoryBytes: memory.maxUnreadBytes, progressIntervalMs: options.watchProgressNotifyIntervalMs },
     snapshotFormat: options.snapshotFormat,
-    auth: authSettingsOf(options.auth),
+    auth: authSettingsOf(options.auth, extras.allowsShortHmacKey),
     threadLimit: threadLimit(),
     interceptors: [hosts.intercept, ...(extras.interceptors ?? [])],
     warn,

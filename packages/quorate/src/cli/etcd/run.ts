@@ -87,6 +87,7 @@ async function runMember(
         ...extras,
         clusterId,
         allowsSharedCa: true,
+        allowsShortHmacKey: true,
         checksHostsLikeEtcd: true,
         forcesChanges: true,
         holdsUntilCaughtUp: members.join,

@@ -33,7 +33,7 @@ export function readServerOptions(given: ServerOptions): ServerOptions {
 }
 
 /** Validates the options before anything is created, and returns the address to listen on for clients. */
-export function checkServerOptions(options: ServerOptions, hasClientPort = true): HostAndPort {
+export function checkServerOptions(options: ServerOptions, hasClientPort = true, allowsShortHmacKey = false): HostAndPort {
   if (options.discover === undefined) checkName("name", options.name as string);
   if (typeof options.directory !== "string")
     throw invalidOption(
@@ -44,7 +44,7 @@ export function checkServerOptions(options: ServerOptions, hasClientPort = true)
     );
   checkFields(ROWS, options);
   checkTlsOptions(options, hasClientPort);
-  authSettingsOf(options.auth);
+  authSettingsOf(options.auth, allowsShortHmacKey);
   const maxRequestBytes = largestRequestBytes(planMemory(availableMemory(options.memoryBytes)));
   if ((options.maxRequestBytes ?? 0) > maxRequestBytes)
     throw invalidValue("maxRequestBytes", options.maxRequestBytes, `this member's memory allows at most ${maxRequestBytes}`);

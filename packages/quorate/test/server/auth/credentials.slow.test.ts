@@ -233,3 +233,16 @@ test("a burst of logins stays off the event loop, is bounded, and does not starv
   passwords.stop();
   expect((await Promise.all(burst)).at(-1)).toContain("too many requests");
 });
+
+test.each([
+  ["HS256", 32],
+  ["HS384", 48],
+  ["HS512", 64],
+])("a key for %s needs %i bytes, except in quorate etcd", (algorithm, bytes) => {
+  const options = (key: string) => ({ jwt: { algorithm, privateKeyFile: file("hmac.key", key) } });
+  expect(authSettingsOf(options("k".repeat(bytes))).jwt).not.toBeNull();
+  for (const short of ["\n", "k".repeat(bytes - 1)]) {
+    expect(() => authSettingsOf(options(short))).toThrow(`but ${algorithm} needs at least ${bytes}`);
+    expect(authSettingsOf(options(short), true).jwt).not.toBeNull();
+  }
+});
