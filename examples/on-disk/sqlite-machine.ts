@@ -1,4 +1,5 @@
 /** A state machine that keeps its counts in SQLite. */
+import { appendFileSync } from "node:fs";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 import type { CommittedEntry, DurableStorage, StateMachine } from "@quorate/raft";
 
@@ -21,6 +22,8 @@ export class Tally implements StateMachine {
 
   constructor(path: string) {
     this.#path = path;
+    // SQLite would create a file that all users can read. Its -wal and -shm files get the mode of the database.
+    appendFileSync(path, "", { mode: 0o600 });
     this.#database = new DatabaseSync(path);
     this.#database.exec(WAIT_FOR_LOCKS);
     // In this mode, commits are atomic but not synced. After a power loss, the node reapplies the lost ones from its own log.

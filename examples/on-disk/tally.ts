@@ -21,7 +21,7 @@ const port = Number(process.env["PORT"] ?? 7500);
 const names = (process.env["MEMBERS"] ?? "a,b,c").split(",");
 const cluster = names.map((name, index) => ({ name, address: `127.0.0.1:${port + index}` }));
 const directory = join(process.env["DATA"] ?? "data", id);
-mkdirSync(directory, { recursive: true });
+mkdirSync(directory, { recursive: true, mode: 0o700 });
 
 const stateMachine = (): Tally => new Tally(join(directory, "tally.sqlite"));
 // The last two options make the log compaction easy to watch. Omit them in production.

@@ -17,7 +17,7 @@ const lineOf = (json: string): string => `${createHash("sha256").update(json).di
 export async function openStorage(path: string, isNew: boolean) {
   if (!isNew && !existsSync(path)) throw new Error(`${path} is missing: pass --new, but only if this member has never run`);
   if (isNew && existsSync(path)) throw new Error(`${path} exists: keep it, and omit --new`);
-  const file = await open(path, isNew ? "ax" : "a");
+  const file = await open(path, isNew ? "ax" : "a", 0o600);
   const { length, ...recovered } = await replay(path).catch(async (error: unknown) => {
     await file.close();
     throw error;

@@ -30,7 +30,7 @@ const client = seats.client(node);
 
 // This file stands in for a mail provider, which would use the key to drop duplicates.
 const mail = seats.handle(node, {
-  booked: (booking, { key }) => appendFile(mailFile, `${JSON.stringify({ key, ...booking })}\n`),
+  booked: (booking, { key }) => appendFile(mailFile, `${JSON.stringify({ key, ...booking })}\n`, { mode: 0o600 }),
 });
 
 const ROUTES = new Map<string, (parameter: (name: string) => string) => unknown>([

@@ -1,5 +1,6 @@
 /** Runs the on-disk example with real processes and files, and kills a process with SIGKILL while it is writing. */
 import { randomUUID } from "node:crypto";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { openRaftNode, restoreDirectory } from "@quorate/raft";
@@ -119,6 +120,13 @@ test("a snapshot omits later commands, and replaces another state only with its 
   expect(new Set(names.map((name) => target.count(name)))).toEqual(new Set([1]));
   expect([target.count("old"), target.count("new")]).toEqual([0, 0]);
   for (const { durable } of [source, target]) durable.close();
+});
+
+test.skipIf(process.platform === "win32")("the directory and the database's files are private", async () => {
+  const data = processes.folder();
+  const [port] = await freePorts(1);
+  await open(processes.node("a", TALLY, ["a"], { DATA: data, PORT: String(port), MEMBERS: "a" }));
+  for (const file of ["", "tally.sqlite", "tally.sqlite-wal"]) expect(statSync(join(data, "a", file)).mode & 0o077).toBe(0);
 });
 
 test("a transaction waits for the lock of another connection", async () => {
