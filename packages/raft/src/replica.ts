@@ -62,7 +62,7 @@ export interface ReplicaExtras {
    * one, problems become process warnings.
    */
   readonly log?: (level: "info" | "warn" | "error", message: string) => void;
-  /** Wraps the node's I/O ports, for example to record metrics. */
+  /** Wraps the node's I/O ports, for example to record metrics. If it replaces the transport, `secret` and `tls` are errors. */
   readonly wrapPorts?: (ports: Ports) => Ports;
   /** @internal Declares that `wrapPorts` never uses a buffer after passing it on, so that large buffers can be freed early. */
   readonly keepsNoBuffers?: boolean;
@@ -156,8 +156,7 @@ async function open<Machine extends StateMachine>(
     lookup,
     findOwnAddress: (addresses, done) => void findOwnAddress(addresses, options.listenAddress).then(done, () => done(null)),
     transportAt: (address) => createTransport(options, address, extras.clientCaFile),
-    // Discovery uses the built-in transport and its credentials, even if the hook replaces the node's.
-    wrapNodePorts: (nodePorts) => wrappedPorts(nodePorts, extras, {}),
+    wrapNodePorts: (nodePorts) => wrappedPorts(nodePorts, extras, options),
   };
   const started = deferred<RaftNode<Machine>>();
   const ready = deferred<RaftNode<Machine>>();

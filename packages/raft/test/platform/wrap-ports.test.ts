@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts, GENEROUS_MS } from "@quorate/test-support";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { type OpenExtras, openRaftNode, type RaftNodeOptions } from "../../src/index.js";
+import { type OpenExtras, openRaftNode, openReplica, type RaftNodeOptions } from "../../src/index.js";
 import { createTransport } from "../../src/platform/index.js";
 import type { Ports } from "../../src/runtime/index.js";
 import { Tally } from "../runtime/virtual-nodes.js";
@@ -87,4 +87,20 @@ test("a replaced transport that would ignore the secret is refused", async () =>
   const extras = { wrapPorts: (ports: Ports) => replacing(ports, `127.0.0.1:${port}`) };
   await expect(openRaftNode({ ...options, secret }, extras)).rejects.toThrow("secret does not protect");
   await (await openRaftNode(options, extras)).close();
+});
+
+test("a replica refuses a replaced transport too, but accepts a wrapped one", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "quorate-wrap-ports-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [port, ownPort] = await freePorts(2);
+  const options = { discover: [`127.0.0.1:${port}`], expect: 1, directory, secret, stateMachine: () => new Tally() };
+  const start = async (wrapPorts: (ports: Ports) => Ports): Promise<void> => {
+    await using replica = await openReplica(
+      { ...options, electionTimeoutMs: 200, heartbeatIntervalMs: 20 },
+      { wrapPorts, log() {} },
+    );
+    await replica.started;
+  };
+  await expect(start((ports) => replacing(ports, `127.0.0.1:${ownPort}`))).rejects.toThrow("secret does not protect");
+  await start((ports) => ({ ...ports, transport: { ...ports.transport } }));
 });
