@@ -46,6 +46,7 @@ export { NO_TLS, tlsErrorText, UNTRUSTED } from "./platform/tls/error-texts.js";
 export { TLS_FIRST_BYTE } from "./platform/tls/handshakes.js";
 export { normalizedPem } from "./platform/tls/pem.js";
 export { otherNames, serverIdentity } from "./platform/tls/server-identity.js";
+export { whenCaWithdrawn } from "./platform/tls/withdrawal.js";
 export { openReplica, validateReplicaOptions } from "./replica.js";
 export { formatAddress, type HostAndPort, isLoopbackHost, parseAddress } from "./runtime/api/address.js";
 export { WITHOUT_COMMITS } from "./runtime/api/event-stream.js";

@@ -1,4 +1,4 @@
-import { rmSync, truncateSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { type Authority, type Certificate, CertificateFolder, replaceFile } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { TlsCredentials } from "../../src/platform/tls/credentials.js";
@@ -52,14 +52,51 @@ describe("replaced TLS files", () => {
     expect(credentials.options).not.toBe(before);
   });
 
-  test("are not used if one is truncated after its first certificate, because a CA would be missing", async () => {
+  const pemOf = ({ certFile }: Authority): string => readFileSync(certFile, "utf8");
+  const trusted = ({ authorities }: TlsCredentials): readonly string[] => authorities.map(({ subject }) => subject);
+
+  test.each([
+    ["commented out", (pem: string) => pem.replaceAll(/^(?=.)/gm, "# ")],
+    ["commented out in its first line", (pem: string) => `#${pem}`],
+    ["truncated", (pem: string) => `${pem.slice(0, 200)}\n`],
+  ])("withdraw a CA that is %s, with a warning", async (_, spoil) => {
     const other = folder.authority("other");
-    const trustedCaFile = folder.join("two.crt", ours.certFile, other.certFile);
+    const trustedCaFile = folder.join("two.crt", other.certFile, ours.certFile);
     const credentials = new TlsCredentials({ ...ours.issue("e"), trustedCaFile }, { patienceMs: 0 });
-    const before = credentials.options;
-    truncateSync(trustedCaFile, 800);
-    expect(await credentials.reloadIfChanged()).toMatch(/^the (peer )?CA file is ".*two\.crt", which has an invalid PEM block/);
-    expect(credentials.options).toBe(before);
+    writeFileSync(trustedCaFile, spoil(pemOf(other)) + pemOf(ours));
+    expect(await credentials.reloadIfChanged()).toMatch(
+      /^the CA file is ".*two\.crt", which has an invalid PEM block .*; only its valid certificates are trusted/,
+    );
+    expect(trusted(credentials)).toEqual(["CN=ours"]);
+  });
+
+  test("keep the previous CAs if the CA file is missing or has no valid block", async () => {
+    const trustedCaFile = folder.join("one.crt", ours.certFile);
+    const credentials = new TlsCredentials({ trustedCaFile }, { patienceMs: 0 });
+    for (const spoil of [
+      () => truncateSync(trustedCaFile, 200),
+      () => truncateSync(trustedCaFile),
+      () => rmSync(trustedCaFile),
+    ]) {
+      spoil();
+      expect(await credentials.reloadIfChanged()).toMatch(/^the CA file .*; the previous certificates stay in use/);
+      expect(trusted(credentials)).toEqual(["CN=ours"]);
+    }
+  });
+
+  test.each([
+    ["the key is missing", ({ keyFile }: Certificate) => rmSync(keyFile), "there is no such file"],
+    ["the key does not match", ({ keyFile }: Certificate) => replaceFile(keyFile, ours.issue("g").keyFile), "is not the key"],
+    ["it signed the member's own certificate", () => undefined, "is not signed by a CA"],
+  ])("withdraw a CA although %s", async (_, spoil, words) => {
+    const other = folder.authority("other");
+    const files = { ...ours.issue("f"), trustedCaFile: folder.join("two.crt", other.certFile, ours.certFile) };
+    const credentials = new TlsCredentials(files, { patienceMs: 0, isMember: true });
+    const { cert } = credentials.options;
+    spoil(files);
+    replaceFile(files.trustedCaFile, other.certFile);
+    expect(await credentials.reloadIfChanged()).toContain(words);
+    expect([trusted(credentials), credentials.options.cert]).toEqual([["CN=other"], cert]);
   });
 
   test.each([

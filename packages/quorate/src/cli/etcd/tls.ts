@@ -39,7 +39,7 @@ export function clientTlsOf(
     : { certFile: given.text("cert-file"), keyFile: given.text("key-file") };
   if (certFile === undefined || keyFile === undefined)
     throw misconfigured(`${secure.option} has a URL with TLS: set --cert-file and --key-file, or --auto-tls`);
-  const policy = { ...protocol, ...certificatePolicy(given, "client") };
+  const policy = { ...protocol, ...certificatePolicy(given, "client"), keepsConnections: true };
   return { certFile, keyFile, ...(trustedCaFile !== undefined && { trustedCaFile }), policy };
 }
 
@@ -69,7 +69,7 @@ export function peerTlsOf(given: GivenFlags, listen: EtcdUrl): PeerTlsOptions | 
     certFile,
     keyFile,
     trustedCaFile,
-    policy: { ...protocol, ...certificatePolicy(given, "peer"), allowsUnfitCertificate: true },
+    policy: { ...protocol, ...certificatePolicy(given, "peer"), allowsUnfitCertificate: true, keepsConnections: true },
   };
 }
 

@@ -5,6 +5,7 @@
  * Source: "gRPC over HTTP2" (requests, responses, requests that are not gRPC).
  */
 import type { Duplex } from "node:stream";
+import { whenCaWithdrawn } from "@quorate/raft/internal";
 import { callerOf } from "../caller.js";
 import type { Caller } from "../context.js";
 import { Connection } from "../index.js";
@@ -132,6 +133,7 @@ export class GrpcServer {
     });
     this.#connections.add(connection);
     if (this.#isStopping) connection.leave();
+    else whenCaWithdrawn(socket, () => connection.leave());
   }
 
   /** Ends streaming calls, gives unary ones `graceMs` to finish, and then closes the rest. */

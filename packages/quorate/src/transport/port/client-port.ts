@@ -6,7 +6,7 @@
 import type { Server as HttpServer, RequestListener } from "node:http";
 import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { isLoopback, isLoopbackByName, listenOptions } from "@quorate/raft/internal";
+import { isLoopback, isLoopbackByName, listenOptions, whenCaWithdrawn } from "@quorate/raft/internal";
 import { recordCertificate, recordVia } from "../caller.js";
 import type { Via } from "../context.js";
 import { isGrpc } from "../grpc/request.js";
@@ -106,8 +106,8 @@ export class ClientPort {
   readonly #httpServers: HttpServer[] = [];
   readonly #servers: Server[] = [];
   readonly #connections: ConnectionLimit;
-  /** HTTP/1.1 connections beyond the limit. Each is closed after one response. */
-  readonly #probes = new WeakSet<Duplex>();
+  /** HTTP/1.1 connections that close after the next response, because they are beyond the limit or their CA was withdrawn. */
+  readonly #closing = new WeakSet<Duplex>();
   readonly #firstBytesTimeoutMs: number;
   readonly #ready: Promise<void>;
   #isReady = false;
@@ -132,7 +132,7 @@ export class ClientPort {
   #entranceOf(options: AddressOptions): Entrance {
     const { guard = NO_GUARD, http: serve, servesGrpc = true, isPublic = false } = { ...this.#options, ...options };
     const http = createHttpServer({ maxHeaderSize: 16 * 1024 }, (request, response) => {
-      if (this.#probes.has(request.socket)) response.setHeader("connection", "close");
+      if (this.#closing.has(request.socket)) response.setHeader("connection", "close");
       // This client was given HTTP/1.1 while gRPC was not available. It must reconnect to get HTTP/2.
       if (servesGrpc && "encrypted" in request.socket && isGrpc(request.headers["content-type"] ?? null))
         response.writeHead(503, { connection: "close" }).end();
@@ -276,8 +276,9 @@ export class ClientPort {
       } else {
         if (!isAdmitted) {
           this.#connections.serveProbe(connection);
-          this.#probes.add(socket);
+          this.#closing.add(socket);
         }
+        whenCaWithdrawn(socket, () => this.#closing.add(socket));
         socket.unshift(first);
         socket.allowHalfOpen = true;
         http.emit("connection", socket);
@@ -296,7 +297,7 @@ export class ClientPort {
       relay(stream, metadata, socket, (relayed) => {
         if (!this.#connections.admit(relayed)) {
           this.#connections.serveProbe(relayed);
-          this.#probes.add(relayed);
+          this.#closing.add(relayed);
         }
         http.emit("connection", relayed);
       });

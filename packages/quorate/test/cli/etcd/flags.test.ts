@@ -252,7 +252,7 @@ peer-transport-security:
       watchProgressNotifyIntervalMs: 5000,
       quotaBytes: 1_000_000,
       clientTls: files,
-      peerTls: { ...files, policy: { judge: expect.any(Function) } },
+      peerTls: { ...files, policy: { judge: expect.any(Function), keepsConnections: true } },
       auth: { certificateUsers: true },
     });
     expect(options.clientListeners).toMatchObject([{ accepts: { tls: true, plaintext: true } }]);

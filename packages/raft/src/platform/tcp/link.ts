@@ -3,6 +3,10 @@
  * outbound connections.
  *
  * The states cycle: waiting (backoff) -> dialing (connect and handshake) -> open -> waiting.
+ *
+ * When certificates change, a renewal replaces the connection without telling the node, which would otherwise fail the calls that it
+ * has forwarded. It half-closes the connection, waits until the peer has read everything and closed it too, and then dials.
+ * Messages are queued meanwhile, so none is lost or reordered.
  */
 
 import type { Socket } from "node:net";
@@ -19,6 +23,7 @@ import {
 import { clearTimeout, setImmediate, setTimeout } from "../process/fake-timers.js";
 import { HANDSHAKE_CUT, NO_TLS } from "../tls/error-texts.js";
 import type { PeerSecurity } from "../tls/peer-security.js";
+import { whenCaWithdrawn } from "../tls/withdrawal.js";
 import { connectionErrorText, isRefusal, parseAddress } from "./address.js";
 import { dial } from "./dial.js";
 import { joinFrames } from "./frames.js";
@@ -28,6 +33,11 @@ import { ReceiptWatch } from "./receipts.js";
 /** A connection attempt that takes longer than this suggests a lost packet or a distant peer. */
 const QUICK_CONNECT_MS = 20;
 
+/** Whether a later hello comes from another run of the peer. */
+export function hasRestarted(known: PeerHello, hello: PeerHello): boolean {
+  return known.incarnation !== hello.incarnation || known.boot < hello.boot || known.processId !== hello.processId;
+}
+
 export class TcpLink {
   readonly #context: TcpContext;
   readonly #peer: PeerAddress;
@@ -36,7 +46,7 @@ export class TcpLink {
   #socket: Socket | null = null;
   /** The retry timer while waiting, or the timeout of the handshake. */
   #timer: NodeJS.Timeout | null = null;
-  /** Null while there is no connection. */
+  /** Null while the node sees no connection. It stays set during a renewal. */
   hello: PeerHello | null = null;
   /** Null until the connection is open. */
   #receipts: ReceiptWatch | null = null;
@@ -51,6 +61,8 @@ export class TcpLink {
   /** The payloads that are waiting for `flush`, and their size including frame headers. */
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
+  /** The callback of the renewal in progress, or null. */
+  #renewed: (() => void) | null = null;
 
   constructor(context: TcpContext, peer: PeerAddress, channel: Channel) {
     this.#context = context;
@@ -106,6 +118,46 @@ export class TcpLink {
       this.#state = "waiting";
     }
     if (this.#state === "waiting") this.dial();
+  }
+
+  /**
+   * Renews the connection if it presents a certificate that this node has since replaced. Called when the peer has connected to this
+   * node, which shows that it accepts the current certificate. The peer may be about to close this connection, if it has withdrawn
+   * the old certificate's CA.
+   */
+  renewIfOutdated(): void {
+    const socket = this.#socket;
+    if (socket !== null && this.#context.tls?.isOutdated?.(socket) === true) this.#scheduleRenewal(socket);
+  }
+
+  #scheduleRenewal(socket: Socket): void {
+    this.#context.inTurn((done) =>
+      this.#socket === socket && this.#state === "open" && this.#renewed === null ? this.#renew(socket, done) : done(),
+    );
+  }
+
+  #renew(socket: Socket, done: () => void): void {
+    this.#renewed = done;
+    const { handshakeTimeoutMs } = this.#context.settings;
+    this.#timer = setTimeout(
+      () => this.#end(`it did not close the connection within ${handshakeTimeoutMs} ms`),
+      handshakeTimeoutMs,
+    );
+    // This must precede the listener that reports the connection as lost.
+    socket.prependOnceListener("close", () => {
+      if (this.#socket !== socket || !socket.writableFinished || !socket.readableEnded) return;
+      this.#receipts?.stop();
+      this.#receipts = null;
+      this.#state = "waiting";
+      this.dial();
+    });
+    socket.end();
+  }
+
+  #endRenewal(): void {
+    const done = this.#renewed;
+    this.#renewed = null;
+    done?.();
   }
 
   #secure(socket: Socket, host: string, tls: PeerSecurity): void {
@@ -166,13 +218,17 @@ export class TcpLink {
       this.#end(`its address now belongs to ${hello.name}`);
       return null;
     }
+    if (this.hello !== null && hasRestarted(this.hello, hello)) {
+      this.#end(`${hello.name} has restarted`);
+      return null;
+    }
     const objection = this.#context.handler.vet?.(hello, address) ?? null;
     if (objection?.kind === "wait") {
       this.#end(objection.reason);
       return null;
     }
     const refusal = objection?.reason ?? this.#context.handler.greet(hello, "dialled");
-    if (refusal === null && this.#state === "dialing") this.#open(hello);
+    if (refusal === null && this.#state === "dialing") this.#open(this.hello ?? hello);
     return refusal;
   }
 
@@ -186,7 +242,13 @@ export class TcpLink {
       (silence) => this.#end(`it has not acknowledged any data for ${Math.round(silence)} ms`),
       () => this.#channel === "main" && this.#context.handler.progressed?.(hello, "outbound"),
     );
-    this.#context.handler.opened(this.#peer.name, this.#channel, hello);
+    const socket = this.#socket;
+    if (this.#renewed === null) this.#context.handler.opened(this.#peer.name, this.#channel, hello);
+    else {
+      this.#endRenewal();
+      this.flush();
+    }
+    if (socket !== null) whenCaWithdrawn(socket, () => this.#scheduleRenewal(socket));
   }
 
   // ---- Sending ----
@@ -197,7 +259,7 @@ export class TcpLink {
    */
   send(payload: Uint8Array): boolean {
     const { settings } = this.#context;
-    if (this.#state !== "open" || this.#socket === null) return false;
+    if (this.hello === null || this.#socket === null) return false;
     if (payload.length === 0 || payload.length > settings.maxFrameBytes) {
       this.#context.warn(
         `size ${this.#peer.name}`,
@@ -219,7 +281,7 @@ export class TcpLink {
 
   /** Writes all queued payloads to the socket in one batch. */
   flush(): void {
-    if (this.#queue.length === 0 || this.#socket === null) return;
+    if (this.#queue.length === 0 || this.#socket === null || this.#renewed !== null) return;
     this.#receipts?.wrote(this.#queuedBytes);
     const chunks = joinFrames(this.#queue);
     this.#queue = [];
@@ -240,7 +302,7 @@ export class TcpLink {
 
   /** Stops the link permanently. Calls `closed` if the connection was open and `report` is true. */
   stop(report: boolean): void {
-    const wasOpen = this.#state === "open";
+    const wasOpen = this.hello !== null;
     this.#drop();
     this.#state = "stopped";
     if (wasOpen && report)
@@ -283,6 +345,7 @@ export class TcpLink {
     this.#queue = [];
     this.#queuedBytes = 0;
     socket?.destroy();
+    this.#endRenewal();
   }
 
   #clearTimer(): void {

@@ -69,6 +69,8 @@ export interface TcpContext {
   dialing(address: string): void;
   /** Called when a peer has connected to this node, before any of its messages is delivered. */
   accepted(hello: PeerHello): void;
+  /** Starts the renewal of a connection after the earlier ones, so that the node never pauses its traffic to all peers at once. */
+  inTurn(renew: (done: () => void) => void): void;
   /** Whether this node dials a peer with this name. */
   isPeer(name: string): boolean;
 }

@@ -12,10 +12,11 @@ import { randomBytes } from "node:crypto";
 import type { Channel, Occupant, PeerAddress, PeerHello, Transport, TransportHandler } from "../../runtime/ports.js";
 import { ProbeRefused } from "../../runtime/ports.js";
 import { decodeIdentity, IDENTIFY } from "../../runtime/wire/handshake.js";
+import { setTimeout } from "../process/fake-timers.js";
 import { freeBuffer } from "../process/free-buffer.js";
 import { type PeerSecurity, peerSecurityOf } from "../tls/peer-security.js";
 import { Exposure } from "./exposure.js";
-import { TcpLink } from "./link.js";
+import { hasRestarted, TcpLink } from "./link.js";
 import { checkListening, TcpListener } from "./listener.js";
 import { DEFAULT_SETTINGS, type TcpContext, type TcpSettings, type TcpTransportOptions } from "./options.js";
 import { sendProbe } from "./probe.js";
@@ -28,6 +29,8 @@ const OPTIONAL_TLS =
 
 /** While a peer is slow to read, at most this many buffers wait to be freed. Others are left to the garbage collector. */
 const MAX_UNFREED = 8;
+/** How long the renewal of one connection may delay the next, so that a stalled peer does not use up the others' grace period. */
+const MAX_TURN_MS = 500;
 
 interface Peer {
   readonly address: PeerAddress;
@@ -51,6 +54,8 @@ export class TcpTransport implements Transport {
   #listener: TcpListener | null = null;
   /** Cancels each probe in flight. */
   readonly #probes = new Set<() => void>();
+  /** Resolves when the next renewal of a connection may start. */
+  #renewals: Promise<void> = Promise.resolve();
   #readActivity = false;
   /** Whether anything was queued since the last flush. */
   #hasQueued = false;
@@ -97,6 +102,7 @@ export class TcpTransport implements Transport {
       },
       dialing: (address) => this.#listener?.expect(address),
       accepted: (hello) => this.#accepted(hello),
+      inTurn: (renew) => this.#inTurn(renew),
       isPeer: (name) => this.#peersNamed(name).length > 0,
     };
     if (this.#tls !== null) this.#stopWatchingTls = this.#tls.watch((message) => context.warn(message, message));
@@ -154,13 +160,20 @@ export class TcpTransport implements Transport {
    */
   #accepted(hello: PeerHello): void {
     for (const link of this.#peersNamed(hello.name).flatMap(({ main, bulk }) => [main, bulk])) {
-      const known = link.hello;
-      const isNewLife =
-        known !== null &&
-        (known.incarnation !== hello.incarnation || known.boot < hello.boot || known.processId !== hello.processId);
-      if (isNewLife) link.reset(`${hello.name} has restarted`);
-      else link.dialNow();
+      if (link.hello === null) link.dialNow();
+      else if (hasRestarted(link.hello, hello)) link.reset(`${hello.name} has restarted`);
+      else link.renewIfOutdated();
     }
+  }
+
+  #inTurn(renew: (done: () => void) => void): void {
+    this.#renewals = this.#renewals.then(
+      () =>
+        new Promise((resolve) => {
+          setTimeout(resolve, MAX_TURN_MS).unref();
+          renew(resolve);
+        }),
+    );
   }
 
   // ---- Sending ----

@@ -90,6 +90,7 @@ export class TlsAcceptor {
 
   #objection(inner: TLSSocket, socket: Socket): string | null {
     if (!this.#asksForCertificate) return null;
+    if (inner.authorized) this.#credentials.track(inner, this.#authoritiesOf.get(socket) ?? []);
     const certificate = inner.getPeerX509Certificate();
     if (certificate === undefined) return NO_CERTIFICATE;
     const fault = overlookedFault(() => inner.getPeerCertificate(true), "clientAuth", this.#credentials.authorities);

@@ -59,10 +59,15 @@ export function overlookedFault(
 
 /** The other side's certificate, followed by those that are linked to it. */
 export function presentedChain(peer: DetailedPeerCertificate): readonly X509Certificate[] {
+  return linkedCertificates(peer).map((der) => new X509Certificate(der));
+}
+
+/** Like `presentedChain`, in DER. */
+export function linkedCertificates(peer: DetailedPeerCertificate): readonly Buffer[] {
   const presented = new Set<DetailedPeerCertificate>();
-  for (let next = peer; next && !presented.has(next) && presented.size < MAX_PRESENTED; next = next.issuerCertificate)
+  for (let next = peer; next?.raw && !presented.has(next) && presented.size < MAX_PRESENTED; next = next.issuerCertificate)
     presented.add(next);
-  return Array.from(presented, ({ raw }) => new X509Certificate(raw));
+  return Array.from(presented, ({ raw }) => raw);
 }
 
 /**

@@ -1,10 +1,12 @@
 /**
- * Reloads a certificate, its key and the trusted CAs, whose files can be replaced at any time and in any order. New files take
- * effect only once they form a consistent set.
+ * Reloads a certificate, its key and the trusted CAs, whose files can be replaced at any time and in any order. A new
+ * certificate and key take effect only once they fit together. The CA file is independent of them, so that no problem with another
+ * file keeps a withdrawn CA trusted.
  */
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import type { TLSSocket } from "node:tls";
 import { RaftError } from "../../runtime/api/errors.js";
 import {
   checkTlsFiles,
@@ -16,8 +18,10 @@ import {
   type TlsMaterial,
   type TlsTexts,
 } from "./files.js";
+import { certificatesIn, validCertificatesIn } from "./pem.js";
 import { ClientAuthorities } from "./shared-ca.js";
 import { expiringSoon, type Fault, faultsOf, type Remark } from "./validity.js";
+import { VerifiedConnections } from "./withdrawal.js";
 
 export interface CredentialsOptions {
   /** The name of the option that holds the files, for error messages. Default "tls". */
@@ -38,6 +42,8 @@ const PURPOSES: Readonly<Record<FileOption, string>> = { certFile: "certificate"
 const POLL_INTERVAL_MS = 1000;
 /** Warnings are repeated daily, because a certificate may expire weeks later, while logs are often kept only for days. */
 const REPEAT_AFTER_MS = 86_400_000;
+const KEPT = "the previous certificates stay in use until the files are fixed";
+const PARTLY_USED = "only its valid certificates are trusted, and a restart fails until the file is fixed";
 
 /** A certificate, its key and the trusted certificate authorities (CAs), reloaded when their files change. */
 export class TlsCredentials {
@@ -45,8 +51,14 @@ export class TlsCredentials {
   readonly #options: CredentialsOptions & { readonly field: string; readonly isMember: boolean; readonly patienceMs: number };
   readonly #clients: ClientAuthorities | null;
   #material: TlsMaterial;
-  /** The content of the files in use. */
-  #used: string;
+  /** What `#material` was built from. */
+  #used: TlsTexts;
+  /** The CA file at the previous poll. Null if it was unreadable. */
+  #polledCa: string | null;
+  /** The CA file that was last applied, and the warning about it. */
+  #settledCa: { readonly text: string | null; readonly warning: string | null };
+  #isWatched = false;
+  readonly #connections = new VerifiedConnections();
   #refreshing: Promise<string | null> | null = null;
   #brokenSince: number | null = null;
   /** The last warning and its time, to repeat it once a day. */
@@ -71,10 +83,12 @@ export class TlsCredentials {
     };
     const texts = { certFile: read("certFile"), keyFile: read("keyFile"), trustedCaFile: read("trustedCaFile") };
     this.#material = materialOf(field, files, texts, isMember, this.#clients);
-    this.#used = JSON.stringify(texts);
+    this.#used = texts;
+    this.#polledCa = texts.trustedCaFile;
+    this.#settledCa = { text: texts.trustedCaFile, warning: null };
   }
 
-  /** The TLS options for the latest consistent set of files. Each reload produces a new object. */
+  /** The TLS options for the files in use. Each reload produces a new object. */
   get options(): TlsMaterial["options"] {
     return this.#material.options;
   }
@@ -98,6 +112,16 @@ export class TlsCredentials {
     return judge === undefined ? null : judge(chain.map(({ raw }) => raw));
   }
 
+  /** Whether connections stay open regardless of changes to the files, as in etcd. */
+  get keepsConnections(): boolean {
+    return this.#files.policy?.keepsConnections === true;
+  }
+
+  /** While the files are watched, closes this connection if its CA is withdrawn. `authorities` are the CAs that verified it. */
+  track(socket: TLSSocket, authorities: readonly X509Certificate[]): void {
+    if (!this.keepsConnections) this.#connections.add(socket, authorities);
+  }
+
   /** Reloads the files if they have changed. Resolves with a warning for the operator, or null. */
   reloadIfChanged(): Promise<string | null> {
     this.#refreshing ??= this.#refresh().finally(() => {
@@ -108,6 +132,7 @@ export class TlsCredentials {
 
   /** Checks the files every second until the returned function is called. */
   watch(warn: (message: string) => void): () => void {
+    this.#isWatched = true;
     const timer = setInterval(() => {
       void this.reloadIfChanged().then((message) => {
         if (message !== null) warn(message);
@@ -117,23 +142,53 @@ export class TlsCredentials {
   }
 
   async #refresh(): Promise<string | null> {
-    const { field, host, isMember, patienceMs } = this.#options;
-    try {
-      const texts = await this.#read();
-      const held = JSON.stringify(texts);
-      if (held !== this.#used) {
-        this.#material = this.#checkNoWorse(materialOf(field, this.#files, texts, isMember, this.#clients));
-        this.#used = held;
-      }
-      this.#brokenSince = null;
-      const remark = faultsOf(this.#material, host)[0] ?? expiringSoon(this.#material);
-      return this.#warn(remark === null ? null : this.#warningOf(this.#errorOf(remark)));
-    } catch (error) {
-      const now = performance.now();
-      this.#brokenSince ??= now;
-      if (now - this.#brokenSince < patienceMs) return null;
-      return this.#warn(`${this.#warningOf(error as Error)}; the previous certificates stay in use until the files are fixed`);
+    const { host, patienceMs } = this.#options;
+    const kept = (error: unknown): string => `${this.#warningOf(error as Error)}; ${KEPT}`;
+    const problems = [await this.#reloadAuthorities().catch(kept), await this.#reloadCertificate().catch(kept)];
+    await this.#connections.keepOnly(this.authorities);
+    const now = performance.now();
+    this.#brokenSince = problems.some((each) => each !== null) ? (this.#brokenSince ?? now) : null;
+    if (this.#brokenSince !== null && now - this.#brokenSince < patienceMs) return null;
+    const remark = faultsOf(this.#material, host)[0] ?? expiringSoon(this.#material);
+    const warnings = [...problems, remark && this.#warningOf(this.#errorOf(remark))].filter((each) => each !== null);
+    return this.#warn(warnings.length === 0 ? null : warnings.join(". Also, "));
+  }
+
+  /** Applies the valid certificates of the CA file, if it has any. Returns a warning about the rest of the file, or null. */
+  async #reloadAuthorities(): Promise<string | null> {
+    const before = this.#polledCa;
+    this.#polledCa = null;
+    const text = await this.#read("trustedCaFile");
+    this.#polledCa = text;
+    // A file that is still being written lacks CAs, whose connections would be closed. A client reads it only when it connects.
+    const isSettled = text === before || !this.#isWatched;
+    if (text === null || text === this.#settledCa.text || !isSettled) return this.#settledCa.warning;
+    const valid = validCertificatesIn(text);
+    if (valid.length > 0) {
+      const texts = { ...this.#used, trustedCaFile: valid.join("") };
+      // The CAs apply even if they exclude this member's own certificate.
+      const files = { ...this.#files, policy: { ...this.#files.policy, allowsUnfitCertificate: true } };
+      this.#material = materialOf(this.#options.field, files, texts, this.#options.isMember, this.#clients);
+      this.#used = texts;
     }
+    let warning: string | null = null;
+    try {
+      certificatesIn(text);
+    } catch (error) {
+      const problem = this.#errorOf({ option: "trustedCaFile", clause: `which ${(error as Error).message}` });
+      warning = `${this.#warningOf(problem)}; ${valid.length > 0 ? PARTLY_USED : KEPT}`;
+    }
+    this.#settledCa = { text, warning };
+    return warning;
+  }
+
+  async #reloadCertificate(): Promise<null> {
+    const texts = { ...this.#used, certFile: await this.#read("certFile"), keyFile: await this.#read("keyFile") };
+    if (texts.certFile === this.#used.certFile && texts.keyFile === this.#used.keyFile) return null;
+    const { field, isMember } = this.#options;
+    this.#material = this.#checkNoWorse(materialOf(field, this.#files, texts, isMember, this.#clients));
+    this.#used = texts;
+    return null;
   }
 
   /**
@@ -160,16 +215,12 @@ export class TlsCredentials {
     return (error as RaftError).messageWith(() => `the ${isMember ? "peer " : ""}${PURPOSES[file]} file`);
   }
 
-  async #read(): Promise<TlsTexts> {
-    const texts: Record<FileOption, string | null> = { certFile: null, keyFile: null, trustedCaFile: null };
-    for (const option of FILE_OPTIONS) {
-      const file = this.#files[option];
-      if (file === undefined) continue;
-      texts[option] = await readFile(file, "utf8").catch((error: unknown) => {
-        throw this.#unreadable(option, error);
-      });
-    }
-    return texts;
+  async #read(option: FileOption): Promise<string | null> {
+    const file = this.#files[option];
+    if (file === undefined) return null;
+    return await readFile(file, "utf8").catch((error: unknown) => {
+      throw this.#unreadable(option, error);
+    });
   }
 
   #unreadable(option: FileOption, error: unknown): Error {

@@ -19,6 +19,8 @@ export interface PeerSecurity {
    * `error` or `close` otherwise. Do not write to it before `secureConnect`.
    */
   dial(socket: Socket, host: string): TLSSocket;
+  /** Whether this member has replaced the certificate that it presented on a socket from `dial`. */
+  isOutdated?(socket: Socket): boolean;
   /** Describes an error of a dialed socket as a clause about the peer. Returns null if the error is unrelated to TLS. */
   errorText(error: Error): string | null;
   /** Starts reloading credentials and reporting their problems. Returns a function that stops it. */

@@ -16,6 +16,8 @@ export class PeerTls implements PeerSecurity {
   readonly isOptional: boolean;
   readonly credentials: TlsCredentials;
   readonly acceptor: TlsAcceptor;
+  /** This member's certificate on each dialed socket. */
+  readonly #presented = new WeakMap<Socket, unknown>();
 
   /** `host` is the host that peers use to reach this member. Throws a RaftError if the files are invalid. */
   constructor({ optional = false, ...files }: PeerTlsOptions, host?: string, clientCaFile?: string) {
@@ -40,14 +42,22 @@ export class PeerTls implements PeerSecurity {
    * Starts TLS on a socket that is connected to `host`. The result emits `secureConnect` once the peer's certificate is verified.
    */
   dial(socket: Socket, host: string): TLSSocket {
-    const identity = serverIdentity(host, this.credentials.authorities);
-    return connect({
-      ...this.credentials.options,
+    const { options, authorities } = this.credentials;
+    const identity = serverIdentity(host, authorities);
+    const inner = connect({
+      ...options,
       socket,
       host,
       ...identity,
       checkServerIdentity: (name, peer) => identity.checkServerIdentity(name, peer) ?? this.#policyError(peer.raw),
     });
+    this.#presented.set(inner, options.cert);
+    return inner.once("secureConnect", () => this.credentials.track(inner, authorities));
+  }
+
+  isOutdated(socket: Socket): boolean {
+    const { options, keepsConnections } = this.credentials;
+    return !keepsConnections && (this.#presented.get(socket) ?? options.cert) !== options.cert;
   }
 
   #policyError(certificate: Uint8Array): Error | undefined {

@@ -2,7 +2,7 @@
  * Parses PEM files (RFC 7468). OpenSSL silently skips a block whose first line is not exact, so it is given only normalized blocks.
  *
  * Text between blocks is ignored, but a boundary that is not part of a valid block is an error. Using such a block might trust a CA
- * that was commented out, and skipping it might drop a revocation list.
+ * that was commented out, and skipping it might drop a revocation list. The exception is `validCertificatesIn`.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 
@@ -12,7 +12,8 @@ interface Block {
 }
 
 /** A block starts a line, or directly follows another block, as when files without a final newline are concatenated. */
-const BLOCK = /(?<=^|[\n\r]|-----END [A-Z0-9 ]+-----)[ \t\uFEFF]*-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----/gs;
+const BLOCK =
+  /(?<=^|[\n\r]|-----END [A-Z0-9 ]+-----)[ \t\uFEFF]*-----BEGIN ([A-Z0-9 ]+)-----((?:(?!-----BEGIN ).)*?)-----END \1-----/gs;
 /** Only an encrypted key in OpenSSL's traditional format has headers. */
 const BODY = /^(?:\s*Proc-Type: 4,ENCRYPTED\s+DEK-Info: \S+)?[\sA-Za-z\d+/=]*$/;
 const BOUNDARY = /\p{Pd}{2}(?:BEGIN|END) /u;
@@ -33,15 +34,28 @@ export function certificatesIn(text: string): readonly X509Certificate[] {
   const blocks = blocksIn(text, "openssl x509 -inform der, or for a .p12 or .pfx file with openssl pkcs12 -nodes");
   const found = blocks.filter(({ label }) => !KEY_MATERIAL.test(label));
   if (found.length === 0) throw new Error(missing("certificate", text, blocks));
-  return found.map(({ label, body }) => {
-    if (label !== "CERTIFICATE" && label !== "X509 CERTIFICATE")
-      throw new Error(`contains a block of type ${label}, which would have no effect: remove it, or convert it with openssl`);
+  return found.map(certificateOf);
+}
+
+/** Skips whatever `certificatesIn` would refuse. A running node cannot refuse its CA file without trusting the previous CAs. */
+export function validCertificatesIn(text: string): readonly X509Certificate[] {
+  return [...text.matchAll(BLOCK)].flatMap(([, label = "", body = ""]) => {
     try {
-      return new X509Certificate(normalized({ label: "CERTIFICATE", body }));
+      return BODY.test(body) ? [certificateOf({ label, body })] : [];
     } catch {
-      throw new Error("contains a damaged certificate: regenerate the file");
+      return [];
     }
   });
+}
+
+function certificateOf({ label, body }: Block): X509Certificate {
+  if (label !== "CERTIFICATE" && label !== "X509 CERTIFICATE")
+    throw new Error(`contains a block of type ${label}, which would have no effect: remove it, or convert it with openssl`);
+  try {
+    return new X509Certificate(normalized({ label: "CERTIFICATE", body }));
+  } catch {
+    throw new Error("contains a damaged certificate: regenerate the file");
+  }
 }
 
 /** Parses the private key in a PEM file. An error's message completes the sentence "the file …, which ". */

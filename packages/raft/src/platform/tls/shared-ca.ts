@@ -6,7 +6,7 @@ import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { isAmong, mayHaveIssued } from "./chain.js";
 import { extensionsOf } from "./extensions.js";
-import { certificatesIn } from "./pem.js";
+import { validCertificatesIn } from "./pem.js";
 
 /** The CAs that the same member trusts on its client port. */
 export class ClientAuthorities {
@@ -36,7 +36,8 @@ export class ClientAuthorities {
   /** Reads the file each time, so that the peer port never lags behind the client port's reload. */
   #read(): readonly X509Certificate[] {
     try {
-      this.#known = certificatesIn(readFileSync(this.#file, "utf8"));
+      const valid = validCertificatesIn(readFileSync(this.#file, "utf8"));
+      if (valid.length > 0) this.#known = valid;
     } catch {
       // The client port reports the problem, and keeps its previous CAs too.
     }

@@ -44,6 +44,8 @@ export interface TlsPolicy {
   readonly judge?: (chain: readonly Uint8Array[]) => string | null;
   /** Makes it a warning, instead of an error, if peers would refuse this member's own certificate. Default false. */
   readonly allowsUnfitCertificate?: boolean;
+  /** @internal As in etcd, connections stay open after their CA has been removed from the CA file. */
+  readonly keepsConnections?: boolean;
 }
 
 /** A logger such as `console`, or one from pino or winston. See docs/guides/monitoring.md. */

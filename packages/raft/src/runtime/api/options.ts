@@ -115,6 +115,7 @@ const POLICY_RULES: { readonly [Name in keyof TlsPolicy]-?: OptionRule } = {
   ciphers: STRING,
   judge: FUNCTION,
   allowsUnfitCertificate: SWITCH,
+  keepsConnections: SWITCH,
 };
 const LOGGER = withMethods("an object with the methods info, warn and error", "info", "warn", "error");
 

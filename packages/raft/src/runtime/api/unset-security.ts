@@ -7,7 +7,7 @@ import type { RaftError } from "./errors.js";
 import { invalidOption } from "./given-options.js";
 
 /** The fields that only relax a check, so that an undefined one is the stricter choice. */
-const RELAXING = ["optional", "allowsUnfitCertificate"];
+const RELAXING = ["optional", "allowsUnfitCertificate", "keepsConnections"];
 
 /** The fields of TLS options and of their policy. */
 const TLS_FIELDS = [
