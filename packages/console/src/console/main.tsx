@@ -7,7 +7,7 @@ import { diagnose, jobFindings } from "./diagnosis.js";
 import { visible } from "./format.js";
 import { shortName } from "./nodes.js";
 import { usePolled } from "./poll.js";
-import { logOut, needsLogin, session } from "./session.js";
+import { hasLoggedOut, logOut, needsLogin, session } from "./session.js";
 import { cluster, failure, followCluster, history, linkTo, route, viewer } from "./state.js";
 import { ClusterPage } from "./views/cluster.js";
 import { Confirmation, Outcome } from "./views/confirm.js";
@@ -87,5 +87,23 @@ function App() {
   );
 }
 
+function LoggedOut() {
+  useEffect(() => {
+    document.title = "Logged out · Quorate console";
+  }, []);
+  return (
+    <>
+      <AppHeader page="console" />
+      <main class="console">
+        <Empty>You have logged out. To log in again, reload this page, or open the console of another member.</Empty>
+      </main>
+    </>
+  );
+}
+
+function Root() {
+  return hasLoggedOut.value ? <LoggedOut /> : <App />;
+}
+
 followCluster();
-render(<App />, document.body);
+render(<Root />, document.body);

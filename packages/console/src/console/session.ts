@@ -18,6 +18,9 @@ const STORAGE_KEY = `quorate-token ${new URL(".", location.href).pathname}`;
 /** The cluster requires a token, and the page cannot get one by itself. */
 export const needsLogin = signal(false);
 
+/** The page shows nothing of the session any more, and waits for its reload. */
+export const hasLoggedOut = signal(false);
+
 export const session: { token: string | null; credentials: Credentials | null } = { token: null, credentials: null };
 
 setToken(isReload() ? storedToken() : null);
@@ -60,9 +63,10 @@ export function endSession(): void {
   setToken(null);
 }
 
-/** Reloads the page, which discards everything that the user has seen. */
+/** The reload discards everything that the user has seen. The page is cleared first, because the member may not respond. */
 export function logOut(): void {
   endSession();
+  hasLoggedOut.value = true;
   location.reload();
 }
 

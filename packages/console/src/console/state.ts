@@ -1,9 +1,9 @@
 /** The state that all views share: the cluster, its recent history, and the location in the URL's fragment. */
-import { batch, computed, signal } from "@preact/signals";
+import { batch, computed, effect, signal } from "@preact/signals";
 import { errorMessage } from "../../../raft/src/core/error-message.js";
 import { type ClusterState, LoginNeeded, NoResponse, query, type Sample, type Viewer } from "./api.js";
 import { poll } from "./poll.js";
-import { needsLogin } from "./session.js";
+import { hasLoggedOut, needsLogin } from "./session.js";
 
 export const HISTORY_SECONDS = 300;
 /** Consecutive requests overlap, because the samples of other members arrive with a delay. */
@@ -69,9 +69,29 @@ function extended(previous: History, { members, nowMs }: ClusterState): History 
 }
 
 const fragment = signal(location.hash);
-addEventListener("hashchange", () => {
-  fragment.value = location.hash;
+
+/** Who is looking at the page. Null without a login, and undefined until that is known. */
+const user = computed(() => {
+  if (hasLoggedOut.value) return null;
+  return viewer.value === null && needsLogin.value ? null : viewer.value?.user;
 });
+
+/**
+ * The parameters in an address name keys and jobs, and a page cannot delete entries from the tab's history. Each entry therefore
+ * records the user who has opened it, and loses its parameters when anyone else returns to it.
+ */
+function followLocation(): void {
+  if (user.value !== undefined) {
+    const url = new URL(location.href);
+    if ((window.history.state ?? user.value) !== user.value) url.hash = url.hash.replace(/\?.*/, "");
+    window.history.replaceState(user.value, "", url);
+  }
+  fragment.value = location.hash;
+}
+
+effect(followLocation);
+// Unlike "hashchange", this also fires for a link to the current address, which resets the entry's state.
+addEventListener("popstate", followLocation);
 
 /** The fragment has the form `#view?name=value`, so any view can be bookmarked. */
 export const route = computed(() => {
@@ -88,7 +108,7 @@ export function linkTo(view: string, parameters: Readonly<Record<string, string 
 export function setParameters(changes: Readonly<Record<string, string | null>>): void {
   const { view, parameters } = route.value;
   location.replace(linkTo(view, { ...Object.fromEntries(parameters), ...changes }));
-  fragment.value = location.hash;
+  followLocation();
 }
 
 /** The current view in another member's console. Null unless the member advertises an HTTP URL. */

@@ -7,6 +7,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { chromiumMissing, launchChromium } from "../browser.js";
 
 const ROOT = { name: "root", password: "secret" };
+const ANN = { name: "ann", password: "pw" };
 
 async function openCluster() {
   const processes = new Processes();
@@ -22,23 +23,27 @@ async function openCluster() {
   onTestFinished(() => processes.endAll());
   const [a, b] = await Promise.all([open(0), open(1), open(2)]);
   await a.put("secret/plan", "attack at dawn");
-  for (const [path, body] of Object.entries({
-    "user/add": ROOT,
-    "role/add": { name: "root" },
-    "user/grant": { user: "root", role: "root" },
-    enable: {},
-  }))
+  for (const [path, body] of [
+    ["user/add", ROOT],
+    ["user/add", ANN],
+    ["role/add", { name: "root" }],
+    ["user/grant", { user: "root", role: "root" }],
+    ["enable", {}],
+  ] as const)
     expect(
       (await fetch(`http://${a.clientAddress}/v3/auth/${path}`, { method: "POST", body: JSON.stringify(body) })).status,
     ).toBe(200);
   return { a, urlOfA: `http://${a.clientAddress}/console`, urlOfB: `http://${b.clientAddress}/console`, restartA: () => open(0) };
 }
 
-async function logIn(page: Page): Promise<void> {
-  await page.getByLabel("User name").fill(ROOT.name);
-  await page.getByLabel("Password").fill(ROOT.password);
+async function logIn(page: Page, user = ROOT): Promise<void> {
+  await page.getByLabel("User name").fill(user.name);
+  await page.getByLabel("Password").fill(user.password);
   await page.getByRole("button", { name: "Log in", exact: true }).click();
-  await page.getByText("secret/plan").first().waitFor();
+  await page
+    .getByText(user === ROOT ? "secret/plan" : "that your roles let you read")
+    .first()
+    .waitFor();
 }
 
 async function logOut(page: Page): Promise<void> {
@@ -70,7 +75,7 @@ describe.skipIf(chromiumMissing).each([true, false])("with cachesPages: %s, afte
       const protocol = await page.context().newCDPSession(page);
       const { entries, currentIndex } = await protocol.send("Page.getNavigationHistory");
       await protocol.send("Page.navigateToHistoryEntry", { entryId: entries[currentIndex - 1]?.id ?? 0 });
-      await expect.poll(() => page.url()).toBe(`${cluster.urlOfA}/#keys?prefix=secret/`);
+      await expect.poll(() => page.url()).toBe(`${cluster.urlOfA}/#keys`);
       await expectLoginForm(page);
       expect(await page.evaluate(() => sessionStorage.getItem("restored") !== null), "came from the cache").toBe(cachesPages);
     };
@@ -85,6 +90,45 @@ describe.skipIf(chromiumMissing).each([true, false])("with cachesPages: %s, afte
     await logIn(page);
     await logOut(page);
     await goBackToLoginForm();
+  });
+
+  test("the data and the address are cleared without a response from the member", async () => {
+    const { page, urlOfA } = await start();
+    await page.getByRole("button", { name: "secret/plan" }).click();
+    await page.locator(".key pre").waitFor();
+    await page.route("**", () => undefined);
+    // Playwright sends no command to a page whose reload hangs, so a single command logs out and reads the result.
+    const shown = await page.getByRole("button", { name: "Log out" }).evaluate(async (button: HTMLElement) => {
+      button.click();
+      await new Promise(requestAnimationFrame);
+      return { html: document.body.innerHTML, url: location.href };
+    });
+    expect(shown).toEqual({ html: expect.stringContaining("You have logged out"), url: `${urlOfA}/#keys` });
+    expect(shown.html).not.toMatch(/secret|attack|root/);
+  });
+
+  test("Back shows another user nothing of what the last one has opened", async () => {
+    const { page, urlOfA } = await start();
+    const open = (name: string) => page.getByRole("link", { name }).click();
+    await page.getByRole("button", { name: "secret/plan" }).click();
+    await open("Locks");
+    await page.goBack();
+    await page.reload();
+    await page.locator(".key pre", { hasText: "attack at dawn" }).waitFor();
+    await open("Keys");
+    await page.getByRole("searchbox").fill("secret/p");
+    await page.waitForURL(/prefix=secret/);
+    await logOut(page);
+    expect(page.url()).toBe(`${urlOfA}/#keys`);
+    await logIn(page, ANN);
+    await open("Locks");
+    for (let entries = 2; entries > 0; entries -= 1) {
+      await page.goBack();
+      await page.getByText("that your roles let you read").waitFor();
+      await expect.poll(() => page.url()).toBe(`${urlOfA}/#keys`);
+      expect(await page.content()).not.toContain("secret");
+      expect(await page.getByRole("searchbox").inputValue()).toBe("");
+    }
   });
 
   test("a member that the console has moved away from shows the login form, even after a reload", async () => {

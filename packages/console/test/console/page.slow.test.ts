@@ -166,6 +166,7 @@ describe.skipIf(browserMissing)(`the console in ${BROWSER}`, () => {
     await press(page, "Delete");
     await shows(page, "The key has changed since you opened it");
     expect(await page.locator("dialog pre").textContent()).toBe("theirs");
+    await page.getByLabel("Delete this value").check();
     await press(page, "Delete");
     await shows(page, "This key does not exist");
     await page.reload();
@@ -188,6 +189,7 @@ describe.skipIf(browserMissing)(`the console in ${BROWSER}`, () => {
     expect(await page.locator("dialog pre").textContent()).toBe("theirs");
     expect(await page.getByRole("dialog").evaluate((dialog) => dialog.scrollHeight - dialog.clientHeight)).toBe(0);
     expect(await accessibilityViolations(page)).toEqual([]);
+    await page.getByLabel("Overwrite this value").check();
     await page.route("**/api/put", (route) => route.fulfill({ status: 503, body: "etcdserver: request timed out" }), {
       times: 1,
     });
@@ -196,6 +198,74 @@ describe.skipIf(browserMissing)(`the console in ${BROWSER}`, () => {
     await press(page, "Save");
     await shows(page, "The value was saved");
     expect(await store.get(key)).toBe("mine");
+  });
+
+  test.each([
+    { opener: "Edit…", verb: "Save", consent: "Overwrite this value", done: "The value was saved", result: "old" },
+    { opener: "Delete…", verb: "Delete", consent: "Delete this value", done: "The key was deleted", result: undefined },
+  ])("after a conflict, $verb needs consent for each new version", async ({ opener, verb, consent, done, result }) => {
+    const { page, store } = await start({ console: { actions: true } }, `#keys?key=${btoa("key")}`);
+    await store.put("key", "old");
+    await press(page, opener);
+    let requests = 0;
+    page.on("request", (request) => {
+      if (/api\/(put|delete)$/.test(request.url())) requests += 1;
+    });
+    const button = page.getByRole("button", { name: verb, exact: true });
+    for (const theirs of ["second", "third"]) {
+      await store.put("key", theirs);
+      await button.press("Enter");
+      await page.locator("dialog pre", { hasText: theirs }).waitFor();
+      await button.press("Enter");
+      await page.keyboard.press("Enter");
+      await button.dblclick();
+      expect(await page.getByLabel(consent).isChecked()).toBe(false);
+      expect(await store.get("key")).toBe(theirs);
+      await page.getByLabel(consent).check();
+    }
+    await button.press("Enter");
+    await shows(page, done);
+    expect([await store.get("key"), requests]).toEqual([result, 3]);
+  });
+
+  test("creates a key that was deleted during an edit only with consent", async () => {
+    const { page, store } = await start({ console: { actions: true } }, `#keys?key=${btoa("key")}`);
+    await store.put("key", "old");
+    await press(page, "Edit…");
+    await store.delete("key");
+    await press(page, "Save");
+    await shows(page, "The key no longer exists");
+    await press(page, "Save");
+    await page.getByLabel("Create the key again").check();
+    expect(await store.get("key")).toBeUndefined();
+    await press(page, "Save");
+    await shows(page, "The value was saved");
+    expect(await store.get("key")).toBe("old");
+  });
+
+  test("refuses to start a retry that has succeeded since the dialog opened", async () => {
+    const logger = { debug() {}, info() {}, warn() {}, error() {} };
+    const { page, store } = await start({ console: { actions: true }, logger }, "#jobs?job=bill");
+    let calls = 0;
+    const bill = (): void => {
+      calls += 1;
+      if (calls < 3) throw new Error("no paper");
+    };
+    await store.schedule("bill", "0 0 0 1 1 * 2999", bill, { retries: 5, retryDelayMs: 600_000 });
+    const { tick } = await store.runJob("bill");
+    const openDialog = async (attempt: number): Promise<void> => {
+      await page.getByRole("cell", { name: attempt === 2 ? "Failed no paper" : "Failed attempt 2 no paper" }).waitFor();
+      await press(page, "Run now…");
+      await shows(page, `Attempt ${attempt} starts now instead`);
+    };
+    await openDialog(2);
+    await press(page, "Run");
+    await openDialog(3);
+    expect(await store.runJob("bill", { tick, wait: true })).toMatchObject({ attempt: 3, state: "succeeded" });
+    await press(page, "Run");
+    await shows(page, 'has changed since you opened this dialog (attempt 3 is now "succeeded")');
+    await Promise.all([page.waitForResponse((response) => response.status() === 409), press(page, "Run")]);
+    expect(calls).toBe(3);
   });
 
   test("downloads a backup, adds and removes a member, and disarms an alarm", async () => {

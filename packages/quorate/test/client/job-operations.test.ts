@@ -1,8 +1,10 @@
 /** On-call operations on a job: reading its errors and gaps, pausing it, backfilling it, and checking its alert. */
+
 import { runInNewContext } from "node:vm";
 import { type MemoryStore, openMemoryStore } from "quorate/testing";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { describeError } from "../../src/client/basics/errors.js";
+import { Claims } from "../../src/client/jobs/claims.js";
 
 const NIGHTLY = "0 3 * * *";
 const HOURLY = "0 * * * *";
@@ -245,4 +247,19 @@ test.each([
   [new Error("x".repeat(2000)), "x".repeat(1000)],
 ])("error %# is described with its causes", (error, expected) => {
   expect(describeError(error)).toBe(expected);
+});
+
+test("a request that arrives while its retry is being claimed does not run the tick again", async () => {
+  const store = await open();
+  const job = recorder();
+  job.fails = () => job.ticks.length === 1;
+  await store.schedule("bill", NIGHTLY, job.work, { retries: 1, retryDelayMs: 1000 });
+  await store.advance(day(1));
+  using claim = vi.spyOn(Claims.prototype, "claim").mockImplementationOnce(async function (this: Claims, ...args) {
+    await store.put("_quorate/jobs/bill/@request", JSON.stringify({ id: "late", tick: day(1) }));
+    return await this.claim(...args);
+  });
+  await store.advance(2000);
+  expect(claim).toHaveBeenCalled();
+  expect([job.ticks, await store.get("_quorate/jobs/bill/@request")]).toEqual([[day(1), day(1)], undefined]);
 });

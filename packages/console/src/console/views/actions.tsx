@@ -14,7 +14,7 @@ import {
 import { brief, editable, formatBytes, formatKey, toBase64 } from "../format.js";
 import { moveTo } from "../session.js";
 import { consoleAt, setParameters } from "../state.js";
-import { ask } from "./confirm.js";
+import { ask, type Field } from "./confirm.js";
 import { Value } from "./value.js";
 
 /** The browser needs the backup's URL until it has written the file. */
@@ -183,28 +183,37 @@ export function askToCreate(prefix: string): void {
 }
 
 /**
- * Changes a key only if it is still at the version that the user has seen. After a conflict, `Conflict` shows the new version, and
- * the next attempt replaces that one.
+ * Changes a key only if it is still at the version that the user has opened. After a conflict, `Conflict` shows the new version,
+ * with a checkbox that consents to changing exactly that one. Pressing the button again is no consent, because it may be the second
+ * half of a double press.
  */
 function guardedChange(key: string, opened: KeyVersion) {
   /** Undefined if the key has been deleted. */
-  const seen = signal<KeyVersion | undefined>(opened);
-  function Conflict() {
-    if (seen.value === opened) return null;
-    if (seen.value === undefined) return <p>The key has been deleted.</p>;
+  const latest = signal<KeyVersion | undefined>(opened);
+  /** The labels of the checkbox for a key that has changed, and for one that has been deleted. */
+  function Conflict({ ifChanged, ifDeleted }: { readonly ifChanged: string; readonly ifDeleted?: string }) {
+    const current = latest.value;
+    if (current === opened) return null;
+    const [revision, consent] = current === undefined ? [0, ifDeleted] : [current.modRevision, ifChanged];
     return (
       <div class="stack version">
-        <p>The current value, at revision {seen.value.modRevision}:</p>
-        <Value version={seen.value} />
+        <p>{current === undefined ? "The key no longer exists." : `The current value, at revision ${revision}:`}</p>
+        {current !== undefined && <Value version={current} />}
+        {consent !== undefined && (
+          <label key={revision} class="choice">
+            <input type="checkbox" name="revision" value={revision} required />
+            {consent}
+          </label>
+        )}
       </div>
     );
   }
-  async function attempt(change: (modRevision: number) => Promise<void>): Promise<void> {
+  async function attempt(field: Field, change: (modRevision: number) => Promise<void>): Promise<void> {
     try {
-      await change(seen.value?.modRevision ?? 0);
+      await change(Number(field("revision") || opened.modRevision));
     } catch (error) {
       if (error instanceof ErrorResponse && error.status === 409)
-        seen.value = (await query("history", { key, revision: 0, known: null }))?.versions[0];
+        latest.value = (await query("history", { key, revision: 0, known: null }))?.versions[0];
       throw error;
     }
   }
@@ -224,12 +233,12 @@ export function askToEdit(key: string, version: KeyVersion): void {
           The value is saved only if nobody has changed the key in the meantime.
           {version.lease !== null && " The key keeps its lease."}
         </p>
-        <Conflict />
+        <Conflict ifChanged="Overwrite this value" ifDeleted="Create the key again" />
       </>
     ),
     verb: "Save",
     async run(field) {
-      await attempt((modRevision) => act("put", { key, value: toBase64(draft.restore(field("value"))), modRevision }));
+      await attempt(field, (modRevision) => act("put", { key, value: toBase64(draft.restore(field("value"))), modRevision }));
       return "The value was saved";
     },
   });
@@ -245,11 +254,11 @@ export function askToDelete(key: string, version: KeyVersion): void {
           The key is deleted only if nobody has changed it in the meantime.
           {version.lease !== null && " It has a lease. If it represents a lock, its holder loses the lock."}
         </p>
-        <Conflict />
+        <Conflict ifChanged="Delete this value" />
       </>
     ),
     verb: "Delete",
     destructive: true,
-    run: () => attempt((modRevision) => act("delete", { key, modRevision })).then(() => "The key was deleted"),
+    run: (field) => attempt(field, (modRevision) => act("delete", { key, modRevision })).then(() => "The key was deleted"),
   });
 }

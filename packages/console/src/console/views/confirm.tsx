@@ -8,6 +8,9 @@ import { UnknownOutcome } from "../api.js";
 import { sentence } from "../format.js";
 import { refresh } from "../poll.js";
 
+/** Reads a field of the dialog's form. An unchecked box reads as an empty string. */
+export type Field = (name: string) => string;
+
 export interface Question {
   readonly title: string;
   /** The consequences, and any form fields. */
@@ -16,7 +19,7 @@ export interface Question {
   readonly verb: string;
   readonly destructive?: boolean;
   /** Resolves with a message that says what was done. */
-  readonly run: (field: (name: string) => string) => Promise<string>;
+  readonly run: (field: Field) => Promise<string>;
 }
 
 const OUTCOME_MS = 6000;

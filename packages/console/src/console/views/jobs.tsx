@@ -126,7 +126,9 @@ function askToRun({ name, lastRun, retryAt }: JobRow): void {
       </>
     ),
     async run(field) {
-      await act("run-job", { name, tick: isRetry || field("repeat") !== "" ? (lastRun?.tick ?? null) : null });
+      const repeated = isRetry || field("repeat") !== "" ? lastRun : null;
+      const seen = repeated && { startedAt: repeated.startedAt, state: repeated.state };
+      await act("run-job", { name, tick: repeated?.tick ?? null, seen });
       return "The job has started";
     },
   });

@@ -107,11 +107,10 @@ export class Claims {
       success: [putOp({ key, value }), putOp({ key: claim.key, value: keyBytes(record.runner), lease: lease.id }), ...writes],
       failure: [rangeOp({ key })],
     };
-    // A request is either taken here or withdrawn by its sender, so the sender knows which.
-    if (takesRequest) {
-      request.compare.push(isAtRevision(requestKey, keys.requestRevision));
-      request.success.push(deleteOp({ key: requestKey }));
-    }
+    // A request is either taken here or withdrawn by its sender, so the sender knows which. A retry must not overtake a request
+    // for it that has just arrived, because that request would then run the tick once more.
+    if (takesRequest || record.attempt !== 1) request.compare.push(isAtRevision(requestKey, keys.requestRevision));
+    if (takesRequest) request.success.push(deleteOp({ key: requestKey }));
     try {
       calls.check(signal);
       let sends = 0;

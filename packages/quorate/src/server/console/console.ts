@@ -111,8 +111,14 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
     ),
     query("job-problems", z.object({}), (_request, call, context) => findJobProblems(call, readable(context))),
     query("job", z.object({ name: z.string() }), ({ name }, call, context) => describeJob(call, readable(context), name)),
-    action("run-job", z.object({ name: z.string(), tick: z.string().nullable() }), ({ name, tick }, call, context) =>
-      runJob(call, readable(context), name, tick ?? undefined),
+    action(
+      "run-job",
+      z.object({
+        name: z.string(),
+        tick: z.string().nullable(),
+        seen: z.object({ startedAt: z.string(), state: z.string() }).nullish(),
+      }),
+      (request, call, context) => runJob(call, readable(context), request),
     ),
     action("pause-job", z.object({ name: z.string(), isPaused: z.boolean() }), ({ name, isPaused }, call, context) =>
       setPaused(call, readable(context), name, isPaused),

@@ -7,6 +7,7 @@ import { joined } from "../../api/pipeline/store-calls.js";
 import { type Gap, loadTickAfter, type Standing, standingOf, type TickAfter } from "../../cron/index.js";
 import { Lease } from "../../protocol/gen/lease_pb.js";
 import {
+  type Compare,
   deleteOp,
   isAtRevision,
   isInForce,
@@ -34,7 +35,7 @@ import { GrpcCode, GrpcError, statusFor } from "../../transport/grpc/status.js";
 import type { Readable } from "./readable.js";
 import { prefixRange, range, readableRange, txn } from "./store-calls.js";
 import { shortened, text } from "./text.js";
-import type { GapRow, JobDetails, JobProblems, JobRow, Listing, RunRow } from "./wire.js";
+import type { Actions, GapRow, JobDetails, JobProblems, JobRow, Listing, RunRow } from "./wire.js";
 
 const MAX_ROWS = 100;
 /** A job with a full history has about 110 keys. */
@@ -113,11 +114,14 @@ export async function setPaused(call: InnerCall, readable: Readable, name: strin
 }
 
 /** Resolves when a process has started the job. Otherwise it withdraws the request, and rejects with the reason. */
-export async function runJob(call: InnerCall, readable: Readable, name: string, tick: string | undefined): Promise<void> {
+export async function runJob(call: InnerCall, readable: Readable, request: Actions["run-job"]): Promise<void> {
+  const { name, seen = null } = request;
+  const tick = request.tick ?? undefined;
   if (tick !== undefined && !isJobTime(tick))
     throw new GrpcError(GrpcCode.INVALID_ARGUMENT, `the tick is "${shortened(tick)}": write it like 2030-01-31T03:00:00.000Z`);
   const refusalOf = (job: StoredJob | null): GrpcError =>
     new GrpcError(GrpcCode.FAILED_PRECONDITION, (job && whyJobIsBusy(job, tick)) ?? whyJobDidNotStart(name, job));
+  const unchanged = seen === null ? [] : [await checkLatestAttempt(call, readable, request)];
   const job = await readJob(call, readable, name, false);
   if (job === null || job.processes.length === 0 || whyJobIsBusy(job, tick) !== null) throw refusalOf(job);
   const { leaseGrant } = Lease.method;
@@ -125,11 +129,31 @@ export async function runJob(call: InnerCall, readable: Readable, name: string, 
   const key = Buffer.from(JOBS_PREFIX + name + JobKey.request);
   const value = Buffer.from(JSON.stringify({ id: randomUUID(), tick } satisfies JobRequest));
   const success = [putOp({ key, value, lease: decode(leaseGrant.output, joined(granted)).ID }), rangeOp({ key })];
-  const [, written] = (await txn(call, { compare: [wasCreatedAt(key, 0)], success })).responses;
+  const [, written] = (await txn(call, { compare: [wasCreatedAt(key, 0), ...unchanged], success })).responses;
   const revision = written?.kind === "range" ? written.response.kvs[0]?.createRevision : undefined;
   if (revision === undefined)
-    throw new GrpcError(GrpcCode.ABORTED, `a run of job "${name}" has already been requested: wait for that run`);
+    throw new GrpcError(GrpcCode.ABORTED, `a run of job "${name}" has already been requested or started: wait for that run`);
   if (!(await isTakenInTime(call, key, revision))) throw refusalOf(await readJob(call, readable, name, false));
+}
+
+/**
+ * Throws if the tick has made progress since the user saw it: a retry may have succeeded, and must not be repeated unknowingly.
+ * This member's copy may lag, so it returns the comparison with which the leader confirms the check.
+ */
+async function checkLatestAttempt(
+  call: InnerCall,
+  readable: Readable,
+  { name, tick, seen }: Actions["run-job"],
+): Promise<Compare> {
+  const key = Buffer.from(JOBS_PREFIX + name);
+  const revision = (await range(call, { key })).kvs[0]?.modRevision ?? 0;
+  const latest = (await readJob(call, readable, name, true))?.runs.map(runRowOf).find((run) => run.tick === tick);
+  if (latest?.startedAt === seen?.startedAt && latest?.state === seen?.state) return isAtRevision(key, revision);
+  const news = latest === undefined ? "it is no longer in the history" : `attempt ${latest.attempt} is now "${latest.state}"`;
+  throw new GrpcError(
+    GrpcCode.ABORTED,
+    `the run for ${tick} has changed since you opened this dialog (${news}), so nothing was started: cancel, and check the job's history`,
+  );
 }
 
 /** Waits for a process to take the request at `key`, and otherwise withdraws it. */

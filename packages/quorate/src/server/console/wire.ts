@@ -285,8 +285,8 @@ export interface Actions {
   /** Fails unless the key is still at `modRevision`, which is 0 for a new key. */
   put: { key: string; value: string; modRevision: number };
   delete: { key: string; modRevision: number };
-  /** Succeeds once a process has started the run. */
-  "run-job": { name: string; tick: string | null };
+  /** Succeeds once a process has started the run. With `seen`, fails unless that is still the latest attempt of the tick. */
+  "run-job": { name: string; tick: string | null; seen?: Pick<RunRow, "startedAt" | "state"> | null | undefined };
   "pause-job": { name: string; isPaused: boolean };
   /** Fails unless the key that this lease created at `token` still exists. */
   unlock: { lease: string; token: number };

@@ -98,8 +98,8 @@ export const CLIENT_JOBS: readonly Mutant[] = [
     {
       id: "CJ04",
       title: "a request runs although its sender has withdrawn it",
-      find: "request.compare.push(isAtRevision(requestKey, keys.requestRevision));",
-      replace: "",
+      find: "if (takesRequest || record.attempt !== 1) request.compare",
+      replace: "if (record.attempt !== 1) request.compare",
     },
   ]),
   ...bugsIn("packages/quorate/src/client/jobs/scheduler.ts", "client/scheduler", [
