@@ -68,6 +68,7 @@ export {
   BOOLEAN,
   checkedLater,
   FUNCTION,
+  notNull,
   numberFrom,
   type OptionRule,
   type OptionRules,

@@ -34,17 +34,25 @@ async function open(options: object = {}): Promise<{ store: MemoryStore; warning
 const read = (method: Method, options: object): object => readCallOptions(method, options);
 
 test.each(Object.entries<OptionRules>(CALL_OPTIONS))(
-  "%s converts an unambiguous value, and reads null as not set",
+  "%s converts an unambiguous value, and reads null as not set unless the default would change the result",
   (method, rules) => {
     for (const [option, rule] of Object.entries(rules)) {
       for (const [given, meant] of SPELLINGS.filter(([, each]) => rule.accepts(each)))
         expect(read(method as Method, Object.freeze({ [option]: given }))).toEqual({ [option]: meant });
+      if (["timeZone", "tick", "to"].includes(option)) continue;
       expect(read(method as Method, { [option]: null, unknown: undefined })).toEqual({});
     }
   },
 );
 
 test.each<[Method, object, string]>([
+  [
+    "schedule",
+    { timeZone: null },
+    'timeZone is null: it must be an IANA name, like "Europe/Berlin". To get the default, omit it',
+  ],
+  ["runJob", { tick: null }, "tick is null: it must be a valid Date"],
+  ["backfillJob", { to: null }, "to is null: it must be a valid Date"],
   ["put", { ttlMs: "5s" }, 'ttlMs is "5s": it must be a number from 1 to '],
   ["put", { ttlMs: "" }, 'ttlMs is "": it must be'],
   ["put", { ttlMs: 0 }, "ttlMs is 0: it must be"],

@@ -43,6 +43,11 @@ test.each([
   expect(await refusalOf("0 9 * * *", timeZone)).toMatch(expected);
 });
 
+test("a time zone that is null is refused, but one that is undefined is UTC", async () => {
+  expect(await refusalOf("0 9 * * *", null as never)).toContain("timeZone is null");
+  expect(await refusalOf("0 9 * * *", undefined)).toBeNull();
+});
+
 test.each(["schedule", "totals", "request", "pause", "process-1", "history-other-1"])(
   "the name x/@%s is refused",
   async (end) => {

@@ -46,6 +46,18 @@ test("a null option is not set, and a controller stands for its signal", async (
   await expect(counter.client(node, { signal: controller } as never).add(1)).rejects.toMatchObject({ code: "aborted" });
 });
 
+test("null is refused where it would drop a precondition, or let a key expire", async () => {
+  const node = await open();
+  const refusal = (option: string) => ({ code: "invalidArgument", message: expect.stringContaining(`${option} is null`) });
+  const call = async (onlyInTerm: unknown) => await counter.client(node, { onlyInTerm } as never).add(1);
+  await expect(call(null)).rejects.toMatchObject(refusal("onlyInTerm"));
+  await expect(node.propose(Uint8Array.of(1), { onlyInTerm: null } as never)).rejects.toMatchObject(refusal("onlyInTerm"));
+  await expect(node.membership.cancel({ expectedIndex: null } as never)).rejects.toMatchObject(refusal("expectedIndex"));
+  expect(() => define({ limits: { keyMs: null } })).toThrow("limits.keyMs is null");
+  expect(() => define({ limits: { keyMs: undefined, timers: null } })).not.toThrow();
+  expect(await call(undefined)).toBe(1);
+});
+
 test("a session is resumed from a record with further keys", async () => {
   const node = await open();
   const { id, nextSequence } = await node.openSession();

@@ -7,6 +7,7 @@ import {
   BOOLEAN,
   conflictingOptions,
   FUNCTION,
+  notNull,
   numberFrom,
   type OptionRule,
   type OptionRules,
@@ -54,7 +55,7 @@ const date: OptionRule = {
   },
 };
 
-const timeZone = { values: 'an IANA name, like "Europe/Berlin"', accepts: isTimeZone };
+const timeZone = notNull({ values: 'an IANA name, like "Europe/Berlin"', accepts: isTimeZone });
 
 function isTimeZone(value: unknown): boolean {
   try {
@@ -107,8 +108,8 @@ export const CALL_OPTIONS = {
   },
   jobs: { ...READ, prefix: STRING },
   jobRuns: REQUEST,
-  runJob: { ...REQUEST, tick: date, wait: BOOLEAN },
-  backfillJob: { ...REQUEST, from: date, to: date, onRun: FUNCTION },
+  runJob: { ...REQUEST, tick: notNull(date), wait: BOOLEAN },
+  backfillJob: { ...REQUEST, from: date, to: notNull(date), onRun: FUNCTION },
   pauseJob: REQUEST,
   resumeJob: REQUEST,
   removeJob: REQUEST,

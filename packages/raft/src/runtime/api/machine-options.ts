@@ -1,6 +1,15 @@
 /** The rules for the options of `defineMachine`, and of the methods of its result. */
 import { DAY_MS } from "./node-call-options.js";
-import { checkedLater, FUNCTION, type OptionRule, type OptionRules, orInfinity, readOptions, wholeFrom } from "./option-rules.js";
+import {
+  checkedLater,
+  FUNCTION,
+  notNull,
+  type OptionRule,
+  type OptionRules,
+  orInfinity,
+  readOptions,
+  wholeFrom,
+} from "./option-rules.js";
 
 export const MAX_RETRY_DELAY_MS = 300_000;
 /** Below the capacity of a Map. */
@@ -32,7 +41,8 @@ const MACHINE_OPTIONS = {
   limits: {
     timers: wholeFrom(1, MAX_BACKLOG),
     events: wholeFrom(1, MAX_BACKLOG),
-    keyMs: wholeFrom(1000, 30 * DAY_MS),
+    // Null could be meant as "forever", but a key that expires after the default hour lets a retry execute again.
+    keyMs: notNull(wholeFrom(1000, 30 * DAY_MS)),
     keyBytes: wholeFrom(1024, 2 ** 31),
     keyResultBytes: wholeFrom(1, 2 ** 24),
   },

@@ -6,6 +6,7 @@ import {
   checkedLater,
   FUNCTION,
   listOf,
+  notNull,
   numberFrom,
   type OptionRule,
   type OptionRules,
@@ -40,6 +41,7 @@ const KEY: OptionRule = {
 };
 
 const INDEX = wholeFrom(0);
+const PRECONDITION = notNull(INDEX);
 const POSITIVE = wholeFrom(1);
 const AT_LEAST = objectOf("consistency", { atLeast: INDEX });
 const consistency: OptionRule = {
@@ -57,10 +59,16 @@ const FORCE: OptionRule = {
   accepts: (value) => BOOLEAN.accepts(value) || listOf(STRING).accepts(value),
   convert: (value) => BOOLEAN.convert?.(value),
 };
-const CHANGE = { ...REQUEST, expectedIndex: INDEX, force: FORCE, onProgress: FUNCTION, waitFor: oneOf("done", "committed") };
+const CHANGE = {
+  ...REQUEST,
+  expectedIndex: PRECONDITION,
+  force: FORCE,
+  onProgress: FUNCTION,
+  waitFor: oneOf("done", "committed"),
+};
 
 const NODE_CALL_OPTIONS = {
-  propose: { ...COMMAND, onlyInTerm: INDEX, session: position },
+  propose: { ...COMMAND, onlyInTerm: PRECONDITION, session: position },
   read: { ...REQUEST, consistency, ...checkedLater(["timeLimit", "isInternal"]) },
   openSession: { ...REQUEST, expireAfterMs: numberFrom(1, 7 * DAY_MS), keepAlive: BOOLEAN, resume },
   "a session's call": COMMAND,
@@ -86,7 +94,7 @@ const NODE_CALL_OPTIONS = {
   client: {
     ...COMMAND,
     key: KEY,
-    onlyInTerm: INDEX,
+    onlyInTerm: PRECONDITION,
     session: withMethods("the result of `await node.openSession()`", "propose"),
   },
   at: { ...COMMAND, key: KEY },

@@ -1,7 +1,7 @@
 /**
  * The one rule for every options object:
  *
- * 1. An option that is undefined or null is not set. Security options are stricter (unset-security.ts).
+ * 1. An option that is undefined or null is not set. Security options are stricter (unset-security.ts), and so is `notNull`.
  * 2. A valid value is used. So is a value that can only mean one valid value, such as "5000" from an environment variable.
  * 3. Any other value, and any unknown key, is an error that says what is valid.
  */
@@ -14,6 +14,8 @@ export interface OptionRule {
   readonly accepts: (value: unknown) => boolean;
   /** Returns what an invalid value unambiguously stands for. The result must pass `accepts` too. */
   readonly convert?: (value: unknown) => unknown;
+  /** See `notNull`. */
+  readonly refusesNull?: boolean;
 }
 
 export type OptionRules = Readonly<Record<string, OptionRule>>;
@@ -47,6 +49,8 @@ export function readOptions<Options extends object>(
     // The option may be inherited, as is a getter or a method of a configuration class.
     const value: unknown = Reflect.get(given, option);
     if (value === undefined && option in given) read[option] = undefined;
+    if (value === null && rule.refusesNull === true)
+      throw invalidValue(path + option, value, `it must be ${rule.values}. To get the default, omit it`);
     if (value === undefined || (value === null && !rule.accepts(null))) continue;
     read[option] = rule === FUNCTION && typeof value === "function" ? value.bind(given) : readOption(path + option, rule, value);
   }
@@ -89,6 +93,14 @@ export function wholeFrom(min: number, max = Number.MAX_SAFE_INTEGER): OptionRul
     accepts: (value) => typeof value === "number" && Number.isInteger(value) && value >= min && value <= max,
     convert: asNumber,
   };
+}
+
+/**
+ * Null usually means "none", as in no signal, no limit or no cursor, which is what an absent option gives. Use this where null is
+ * rather a failed lookup, and the default would silently change the result: it picks a time or a time zone, or drops a precondition.
+ */
+export function notNull(rule: OptionRule): OptionRule {
+  return { ...rule, refusesNull: true };
 }
 
 export function orInfinity(rule: OptionRule): OptionRule {
