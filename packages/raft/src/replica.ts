@@ -14,7 +14,9 @@ import {
   findOwnAddress,
   retryingLookup,
 } from "./platform/index.js";
+import type { WriteLog } from "./platform/log/event-log.js";
 import { logNode, writerOf } from "./platform/log/logger.js";
+import { emitWarning } from "./platform/log/process-warning.js";
 import { detached, emptyContextReady } from "./platform/process/async-context.js";
 import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
@@ -34,6 +36,7 @@ import { ReplicaHost, type ReplicaPorts, type ReplicaStatus } from "./runtime/di
 import { findWorkingCluster } from "./runtime/discovery/working-cluster.js";
 import { rejecting } from "./runtime/facade/promised.js";
 import { createNodeApi, type Ports, RaftError, type RaftNode, type StateMachine } from "./runtime/index.js";
+import { logLine } from "./runtime/printable.js";
 import { exposition, type Metric } from "./runtime/prometheus.js";
 import { asError, runTask } from "./runtime/task.js";
 
@@ -127,7 +130,7 @@ async function open<Machine extends StateMachine>(
   extras: ReplicaExtras,
 ): Promise<Replica<Machine>> {
   const write = writerOf(options.logger);
-  const log = extras.log ?? (write === null ? warnOfProblems : (level, message) => write(level, {}, message));
+  const log = discoveryLogOf(extras, write);
   const settings = checkReplicaOptions(options, defaultReplicaName());
   const lookup = createLookup(options.discover);
   await checkExposure(options, lookup);
@@ -223,8 +226,12 @@ async function checkExposure(options: ReplicaOptions, lookup: Lookup): Promise<v
   if (remote !== undefined) throw exposure.refusal(`the peer address ${shown(remote)} is not on loopback`);
 }
 
-function warnOfProblems(level: "info" | "warn" | "error", message: string): void {
-  if (level !== "info") process.emitWarning(message, "QuorateWarning");
+function discoveryLogOf({ log }: ReplicaExtras, write: WriteLog | null): NonNullable<ReplicaExtras["log"]> {
+  return (level, message) => {
+    if (log !== undefined) log(level, logLine(message));
+    else if (write !== null) write(level, {}, message);
+    else if (level !== "info") emitWarning(message);
+  };
 }
 
 interface Deferred<T> {

@@ -3,7 +3,7 @@
  * option or argument is invalid (nothing was changed), 3 if `serve`'s node was removed from its cluster, and 4 if the output
  * could not be written, regardless of any other result.
  */
-import { DiskError, type OptionNamer, StructuredError, type Wording } from "@quorate/raft/internal";
+import { DiskError, logLine, type OptionNamer, StructuredError, type Wording } from "@quorate/raft/internal";
 import { StoreError } from "../client/basics/errors.js";
 import { authAdvice } from "../client/calls/outcomes.js";
 import { isTokenMissing } from "../client/transport/auth/rejections.js";
@@ -31,6 +31,11 @@ export class CommandFailure extends StructuredError {
 /** A usage error. The message should give the option, its value and the fix. */
 export function usage(message: string | Wording): CommandFailure {
   return new CommandFailure(message, 2);
+}
+
+/** Formats a failure or a warning for standard error. Messages are escaped here, so they may quote anyone's text as it is. */
+export function errorLine(message: string): string {
+  return `quorate: ${logLine(message)}\n`;
 }
 
 export const HOW_TO_LOG_IN = "log in with --user, or set QUORATE_USER and QUORATE_PASSWORD";
@@ -92,15 +97,11 @@ export function describeFailure(
   if (error instanceof CommandFailure) return { message: error.messageWith(name), exitCode: error.exitCode };
   // Checks the fields and not the class, because the error may come from another copy of the library.
   if (error instanceof Error && "outcome" in error && "code" in error) {
-    return { message: oneLine(messageOf(error, name)), exitCode: error.code === "invalidArgument" ? 2 : 1 };
+    return { message: messageOf(error, name), exitCode: error.code === "invalidArgument" ? 2 : 1 };
   }
   if (isSystemError(error)) {
     const where = error.path ?? (error.port === undefined ? (error.address ?? "it") : `${error.address ?? "*"}:${error.port}`);
-    return { message: SYSTEM_SENTENCES[error.code]?.(where) ?? oneLine(error.message), exitCode: 1 };
+    return { message: SYSTEM_SENTENCES[error.code]?.(where) ?? error.message, exitCode: 1 };
   }
   return null;
-}
-
-function oneLine(text: string): string {
-  return text.replaceAll(/\s*\n\s*/g, " ").trim();
 }

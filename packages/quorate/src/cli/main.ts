@@ -94,7 +94,7 @@ const actions: Actions = {
       report: (report) => {
         // If the channel closes meanwhile, "disconnect" reports it. This report may be lost.
         if (process.connected) process.send?.(report, undefined, undefined, () => {});
-        if (jsonStatus) output.log(JSON.stringify(report));
+        if (jsonStatus) output.log(printable(JSON.stringify(report)));
       },
       stopRequested,
     });
@@ -153,7 +153,7 @@ const actions: Actions = {
   hold: async (settings) => {
     const { hold } = await import("./locks/hold/run.js");
     return await hold(settings, {
-      warn: (text) => void errors.write(`quorate: ${text}\n`),
+      warn: (text) => void errors.write(errorLine(text)),
       isTerminal: process.stderr.isTTY,
       hasTerminal,
     });
@@ -209,11 +209,11 @@ const actions: Actions = {
     return await offlineCommand(command, {
       print: printLine,
       write: process.stdout.isTTY ? null : (bytes) => output.deliver(bytes),
-      inform: (line) => void errors.write(`${line}\n`),
-      warn: (message) => void errors.write(`quorate: warning: ${message}\n`),
+      inform: (line) => void errors.write(`${logLine(line)}\n`),
+      warn: (message) => void errors.write(errorLine(`warning: ${message}`)),
       ask: process.stdin.isTTY ? (question) => ask(question, process.stdin, process.stdout) : null,
       showProgress: (line) =>
-        void errors.write(process.stderr.isTTY ? redrawn.replace(line, process.stderr.columns) : `${line}\n`),
+        void errors.write(process.stderr.isTTY ? redrawn.replace(logLine(line), process.stderr.columns) : `${logLine(line)}\n`),
       isTerminal: process.stderr.isTTY,
       catchSignals: stopSignal,
     });
@@ -226,12 +226,14 @@ if (process.argv.slice(2).join(" ") === "etcd --version") {
   if ((await output.finish()) === null) process.exit(0);
 }
 
-const [{ run }, { passwordPrompt }, { showClientWarnings }, { OUTPUT_LOST }] = await Promise.all([
-  import("./program.js"),
-  import("./auth/prompt.js"),
-  import("./calls/client-warnings.js"),
-  import("./failure.js"),
-]);
+const [{ run }, { passwordPrompt }, { showClientWarnings }, { errorLine, OUTPUT_LOST }, { logLine, printable }] =
+  await Promise.all([
+    import("./program.js"),
+    import("./auth/prompt.js"),
+    import("./calls/client-warnings.js"),
+    import("./failure.js"),
+    import("@quorate/raft/internal"),
+  ]);
 showClientWarnings((text) => void errors.write(text));
 const streams: Output = {
   out: (text) => void output.write(text),
@@ -242,7 +244,7 @@ const exitCode = await run(process.argv.slice(2), actions, streams, process.env)
 if (servedUntilNow) await Promise.race([Promise.all([output.finish(), errors.finish()]), setTimeout(LAST_WORDS_MS)]);
 else {
   const lost = await output.finish();
-  if (lost !== null) await errors.write(`quorate: the output is incomplete: ${lost.message}\n`);
+  if (lost !== null) await errors.write(errorLine(`the output is incomplete: ${lost.message}`));
   await errors.finish();
   if (lost !== null) process.exit(OUTPUT_LOST);
 }

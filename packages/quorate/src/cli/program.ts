@@ -10,7 +10,7 @@ import type { CheckSettings } from "./check/settings.js";
 import type { ConsoleSettings } from "./console/commands.js";
 import type { DevPlan } from "./dev/plan.js";
 import type { GivenFlags } from "./etcd/given.js";
-import type { ExitCode } from "./failure.js";
+import { type ExitCode, errorLine } from "./failure.js";
 import type { GroupSettings } from "./group/commands.js";
 import type { JobsSettings } from "./jobs/commands.js";
 import type { KvSettings } from "./kv/settings.js";
@@ -109,7 +109,7 @@ export async function run(
   environment: Environment = {},
 ): Promise<ExitCode> {
   let exitCode: ExitCode = 0;
-  const warn = (message: string): void => output.error(`quorate: warning: ${message}\n`);
+  const warn = (message: string): void => output.error(errorLine(`warning: ${message}`));
   const sources = new OptionSources(environment, warn);
   const program = await build(args[0] === "serve" || args[0] === "etcd", actions, output, sources, (code) => {
     exitCode = code;
@@ -129,7 +129,7 @@ export async function run(
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
     const failure = sources.describe(error);
     if (failure === null) throw error;
-    output.error(`quorate: ${failure.message}\n`);
+    output.error(errorLine(failure.message));
     return failure.exitCode;
   }
 }
@@ -165,7 +165,7 @@ function configureTexts(command: Command, path: string, output: Output): void {
   command.configureOutput({
     writeOut: output.out,
     writeErr: output.error,
-    outputError: (text, write) => write(`${complaint(text, path)}\n`),
+    outputError: (text, write) => write(errorLine(complaint(text, path))),
   });
   for (const each of command.commands) configureTexts(each, `${path} ${each.name()}`, output);
 }
@@ -190,5 +190,5 @@ function complaint(text: string, path: string): string {
     .replace(/\.$/, "")
     .replaceAll(/\s*\n\s*/g, " ")
     .replace(/\(Did you mean (.*)\?\)$/, "(did you mean $1?)");
-  return `quorate: ${sentence}; see ${path} --help`;
+  return `${sentence}; see ${path} --help`;
 }

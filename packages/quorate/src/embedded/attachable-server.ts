@@ -1,13 +1,8 @@
 /** Opens a server with the local sockets of an embedded store, so that `quorate --data` works even while its client port is closed. */
+
 import { resolve } from "node:path";
-import {
-  emitWarning,
-  openServer,
-  type QuorateServer,
-  readServerOptions,
-  type ServerExtras,
-  type ServerOptions,
-} from "../server/index.js";
+import { emitWarning } from "@quorate/raft/internal";
+import { openServer, type QuorateServer, readServerOptions, type ServerExtras, type ServerOptions } from "../server/index.js";
 import { LocalServices } from "./local-services.js";
 
 export async function openAttachableServer(options: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {

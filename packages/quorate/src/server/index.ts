@@ -18,5 +18,5 @@ export { availableMemory, planMemory } from "./memory/plan.js";
 export { checkServerOptions, readServerOptions } from "./options/check.js";
 export { grpcLimitsOf, largestRequestBytes } from "./options/limits.js";
 export { SERVER_OPTIONS, type ServerOptions } from "./options/table.js";
-export { emitWarning, loadClientPort, openServer, type QuorateServer, type Readiness, type ServerExtras } from "./server.js";
+export { loadClientPort, openServer, type QuorateServer, type Readiness, type ServerExtras } from "./server.js";
 export type { ClientTlsOptions } from "./tls/options.js";

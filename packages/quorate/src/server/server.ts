@@ -7,6 +7,7 @@
 import type { Server } from "node:http";
 import type { Alarm, OpenExtras, RaftNode, ReplicaExtras } from "@quorate/raft";
 import type { HostAndPort, NUMERIC_OPTIONS } from "@quorate/raft/internal";
+import { emitWarning } from "@quorate/raft/internal";
 import { PORT_CLOSED_REASON } from "../api/auth/closed-port.js";
 import {
   type AutoCompaction,
@@ -142,10 +143,6 @@ let clientPortModule: Promise<typeof import("./open-client-port.js")> | undefine
 export function loadClientPort(): NonNullable<typeof clientPortModule> {
   clientPortModule ??= import("./open-client-port.js");
   return clientPortModule;
-}
-
-export function emitWarning(message: string): void {
-  process.emitWarning(message, "QuorateWarning");
 }
 
 export async function openServer(given: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {

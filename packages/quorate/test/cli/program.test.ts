@@ -588,7 +588,7 @@ describe("errors from commands", () => {
       "a data directory that can't be used",
       below("dataDirectory", "the directory /x belongs to node b:\n start it as b"),
       1,
-      "the directory /x belongs to node b: start it as b",
+      "the directory /x belongs to node b:\\u000a start it as b",
     ],
     [
       "a field in a remedy is reported under its flag name",

@@ -277,3 +277,13 @@ describe("quorate serve", () => {
     }
   });
 });
+
+it("escapes a warning in its log and in its report", async () => {
+  const { server, lines, reports, stop, done } = play();
+  server.warn("user eve\n12:00:00.000 a error: \u001b[2Kforged");
+  stop("SIGTERM");
+  await done;
+  const text = "user eve\\u000a12:00:00.000 a error: \\u001b[2Kforged";
+  expect(lines).toContain(`a warning: ${text}`);
+  expect(reports).toContainEqual({ type: "event", level: "warning", text });
+});

@@ -11,6 +11,8 @@ function schemaOf<Input, Output>(validate: (value: unknown) => Result<Output>, i
   return { "~standard": { version: 1, validate: isAsync ? async (value) => validate(value) : validate } };
 }
 
+const causedBy = (text: string): object => ({ code: "badValue", cause: { message: expect.stringContaining(text) } });
+
 /** The least that `await` accepts: it is not a native promise, has no `catch`, and cannot be chained. */
 function thenable<T>(body: () => T): Promise<T> {
   const then = (resolve: (value: T) => void, reject: (error: unknown) => void): void =>
@@ -81,9 +83,10 @@ describe.each(["synchronous", "asynchronous", "thenable", "callable"])("a %s sch
           transaction.put("orders/1", BAD);
         }),
     ];
-    const message = 'the value for "orders/1" is invalid: euros: expected a number';
+    const message = `the value for "orders/1" is invalid. The error's cause has the codec's reason`;
+    const cause = { message: "euros: expected a number" };
     for (const write of writes)
-      await expect(write()).rejects.toMatchObject({ code: "badValue", outcome: "not-executed", message });
+      await expect(write()).rejects.toMatchObject({ code: "badValue", outcome: "not-executed", message, cause });
     expect(await store.revision()).toBe(before);
   });
 
@@ -99,7 +102,7 @@ describe.each(["synchronous", "asynchronous", "thenable", "callable"])("a %s sch
     for await (const { key } of orders.scan("orders/", options)) keys.push(key);
     expect(keys).toEqual(["orders/3", "orders/4", "orders/3", "orders/4"]);
     expect(bad.map(({ bytes }) => Buffer.from(bytes).toString())).toEqual(["not JSON", "{}", "not JSON", "{}"]);
-    expect(bad[1]?.error.message).toContain("euros: expected a number");
+    expect(bad[1]?.error).toMatchObject(causedBy("euros: expected a number"));
     await orders.list("orders/", { onBadValue: ({ key, revision }) => orders.compareAndSwap(key, revision, { euros: 0 }) });
     expect(await orders.list("orders/")).toHaveLength(5);
   });
@@ -154,8 +157,12 @@ describe.each<[string, Codec<unknown>]>([
     [new Map(), "Map(0) {}"],
     [undefined, "undefined"],
   ])("a value that JSON would lose is refused: %#", async (value, described) => {
-    const message = expect.stringContaining(`the value for "key" cannot be encoded: ${described}`);
-    await expect(store.as(codec).put("key", value)).rejects.toMatchObject({ code: "badValue", outcome: "not-executed", message });
+    await expect(store.as(codec).put("key", value)).rejects.toMatchObject({
+      code: "badValue",
+      outcome: "not-executed",
+      message: expect.stringContaining('the value for "key" cannot be encoded'),
+      cause: { message: expect.stringContaining(described) },
+    });
     expect(await store.get("key")).toBeUndefined();
   });
 
@@ -179,14 +186,14 @@ describe.each<[string, Codec<unknown>]>([
   test("a circular value is refused as such", async () => {
     const value: unknown[] = [];
     value.push(value, value);
-    await expect(store.as(codec).put("key", value)).rejects.toThrow("circular structure");
+    await expect(store.as(codec).put("key", value)).rejects.toMatchObject(causedBy("circular structure"));
   });
 });
 
 test("a Date is accepted only if the schema can read it back, and an undefined property is omitted", async () => {
   const onlyDates = schemaOf((value) => (value instanceof Date ? { value } : { issues: [{ message: "expected a Date" }] }));
-  await expect(store.as(json(onlyDates)).put("at", new Date(0))).rejects.toThrow(
-    "expected a Date (JSON stores a Date as a string",
+  await expect(store.as(json(onlyDates)).put("at", new Date(0))).rejects.toMatchObject(
+    causedBy("expected a Date (JSON stores a Date as a string"),
   );
   const dates = store.as(json(schemaOf((value) => ({ value: new Date(String(value)) }))));
   await dates.put("at", new Date(0));
@@ -198,8 +205,7 @@ test("a Date is accepted only if the schema can read it back, and an undefined p
 test("a message lists five issues, and the cause has them all", async () => {
   const issues = Array.from({ length: 7 }, (_, index) => ({ message: "no", path: [index] }));
   await expect(store.as(json(schemaOf(() => ({ issues })))).put("key", [])).rejects.toMatchObject({
-    message: 'the value for "key" is invalid: [0]: no; [1]: no; [2]: no; [3]: no; [4]: no; and 2 more',
-    cause: { issues },
+    cause: { message: "[0]: no; [1]: no; [2]: no; [3]: no; [4]: no; and 2 more", issues },
   });
 });
 
@@ -212,8 +218,10 @@ test("a codec that wraps another keeps its own encoding, and still validates", a
   const orders = store.as(wrap(json(schemaOf(validateOrder))));
   await orders.put("key", { euros: 1 });
   expect([await store.get("key"), (await orders.get("key"))?.cents]).toEqual(['}1:"sorue"{', 100]);
-  await expect(orders.put("key", BAD)).rejects.toThrow("euros: expected a number");
-  await expect(store.as(wrap(json(schemaOf(validateOrder, true)))).put("key", BAD)).rejects.toThrow("is asynchronous");
+  await expect(orders.put("key", BAD)).rejects.toMatchObject(causedBy("euros: expected a number"));
+  await expect(store.as(wrap(json(schemaOf(validateOrder, true)))).put("key", BAD)).rejects.toMatchObject(
+    causedBy("is asynchronous"),
+  );
 });
 
 function parseNumber(value: unknown): number {
@@ -228,7 +236,7 @@ test.each<[string, (value: unknown) => unknown]>([
 ])("with a parse %s, an invalid write is refused", async (_, parse) => {
   const numbers = store.as(json(parse));
   await numbers.put("number", 1);
-  const refusal = { code: "badValue", message: 'the value for "number" is invalid: expected a number' };
+  const refusal = { code: "badValue", cause: { message: "expected a number" } };
   await expect(numbers.put("number", "two")).rejects.toMatchObject(refusal);
   await expect(numbers.transact((transaction) => transaction.put("number", "two"))).rejects.toMatchObject(refusal);
   expect(await numbers.get("number")).toBe(1);
@@ -238,7 +246,7 @@ test("a parse function sees what a read would see, also in a codec that wraps it
   const dates = json((value) => new Date(parseNumber(typeof value === "string" ? Date.parse(value) : null)));
   for (const view of [store.as(dates), store.as({ ...dates })]) {
     await view.put("at", new Date(5));
-    await expect(view.put("at", 5 as never)).rejects.toThrow("expected a number");
+    await expect(view.put("at", 5 as never)).rejects.toMatchObject({ cause: { message: "expected a number" } });
     expect(await view.get("at")).toEqual(new Date(5));
   }
 });

@@ -2,7 +2,7 @@
 /** UTF-8 turns half an emoji into U+FFFD. Distinct strings must never become one, so such text is refused. */
 import { expect, onTestFinished, test } from "vitest";
 import { CALL_OPTIONS, type Method } from "../../src/client/basics/call-options.js";
-import { type Codec, json, type Store, text } from "../../src/client/index.js";
+import { type Codec, json, type Store, type StoreError, text } from "../../src/client/index.js";
 import { openMemoryStore } from "../../src/testing.js";
 
 const WHOLE = "note 😀\ufffd";
@@ -82,11 +82,12 @@ test.each(Object.keys(CALL_OPTIONS).filter((method) => USES[method as Method].le
     for (const use of USES[method as Method]) {
       const store = await open();
       await use(store, WHOLE);
-      await expect(use(store, HALF), String(use)).rejects.toMatchObject({
+      const error = (await Promise.resolve(use(store, HALF)).catch((thrown: unknown) => thrown)) as StoreError;
+      expect(error, String(use)).toMatchObject({
         code: expect.stringMatching(/^(invalidArgument|badValue)$/),
         outcome: "not-executed",
-        message: expect.stringContaining("toWellFormed()"),
       });
+      expect(String(error.code === "badValue" ? error.cause : error)).toContain("toWellFormed()");
     }
   },
 );
@@ -111,7 +112,10 @@ test("toWellFormed reaches a key that was stored with a lone surrogate", async (
 
 test("the error for a value names the key, but not the value", async () => {
   const store = await open();
-  await expect(store.put("key", "secret \udc00")).rejects.toThrow(/^the value for "key"(?!.*secret).*lone surrogate/);
+  await expect(store.put("key", "secret \udc00")).rejects.toMatchObject({
+    message: expect.stringMatching(/^the value for "key"(?!.*secret)/),
+    cause: { message: expect.stringMatching(/^(?!.*secret).*lone surrogate/) },
+  });
 });
 
 test("JSON keeps half an emoji", async () => {

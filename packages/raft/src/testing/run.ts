@@ -1,5 +1,7 @@
 /** What the members of a test cluster share: the time, the network, the safety checks, and the record of the run. */
+
 import type { Raft } from "../core/raft.js";
+import { emitWarning } from "../platform/log/process-warning.js";
 import { PersistentStateChecker } from "../sim/checks/persistent-state-checker.js";
 import { RaftRules } from "../sim/checks/raft-rules.js";
 import { ruleObserver, traceCheck } from "../sim/checks/step-checks.js";
@@ -64,7 +66,7 @@ export class Run {
   /** Reports an error that no call receives. A test may expect one, for example after a rollback, so by default it only warns. */
   reportError(text: string): void {
     if (this.#failOnError) this.fail(text);
-    else if (!this.#reported.has(text)) process.emitWarning(text, "QuorateWarning");
+    else if (!this.#reported.has(text)) emitWarning(text);
     this.#reported.add(text);
   }
 
@@ -84,7 +86,7 @@ export class Run {
     if (this.failure !== null) return this.failure;
     this.failure = new Error(`${text} (seed ${this.seed}, after ${Math.floor(this.time.now())} ms)`, options);
     // With `await using`, a call and the disposal both throw it, and test runners do not print the inside of a SuppressedError.
-    process.emitWarning(this.failure.message, "QuorateWarning");
+    emitWarning(this.failure.message);
     this.time.scheduler.schedule(0, this.#failed);
     return this.failure;
   }

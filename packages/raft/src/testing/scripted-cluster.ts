@@ -1,4 +1,5 @@
 /** What the clusters that a unit test scripts have in common: their processes, their partitions, and the waits of a test. */
+import { emitWarning } from "../platform/log/process-warning.js";
 import "../runtime/api/dispose-symbols.js";
 import { hasQuorum } from "../core/membership/quorum.js";
 import type { Raft } from "../core/raft.js";
@@ -82,7 +83,7 @@ export abstract class ScriptedCluster<Process extends TestProcess> implements Te
       return this.run.time.now() - backlogAt > SETTLE_MS;
     };
     this.run.time.onStall = () => {
-      if (machines().some(({ events }) => events > 0)) process.emitWarning(STALLED, "QuorateWarning");
+      if (machines().some(({ events }) => events > 0)) emitWarning(STALLED);
     };
   }
 

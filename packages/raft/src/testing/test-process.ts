@@ -1,6 +1,8 @@
 /** One process of a test cluster, on virtual ports, from its start until it is closed or crashes. It runs a node or a host. */
+
 import type { Raft } from "../core/raft.js";
 import { TEST_STOPWATCH } from "../machine/testing/clock.js";
+import { emitWarning } from "../platform/log/process-warning.js";
 import { ASYNC_CONTEXTS, detached } from "../platform/process/async-context.js";
 import type { Group } from "../runtime/group/group.js";
 import type { NodeEvent, NodeStatus, Ports, Transport } from "../runtime/index.js";
@@ -129,7 +131,7 @@ export function stopNode(node: Group): void {
   // A node that was already closing, and transferring its leadership, needs this to stop.
   node.fail("the node crashed");
   node.events.close();
-  node.loader.close((message) => process.emitWarning(message, "QuorateWarning"));
+  node.loader.close(emitWarning);
 }
 
 export function describeProgress({

@@ -5,7 +5,6 @@ import { ProtobufError } from "../../protocol/index.js";
 import type { MemberClient } from "../calls/member-client.js";
 import { CommandFailure } from "../failure.js";
 import { withFailover } from "../kv/failover.js";
-import { printable } from "../output/table.js";
 import { type PasswordHost, readNewPassword } from "./new-password.js";
 import type { AuthCommand, AuthSettings } from "./settings.js";
 import { PERMISSION_TYPES, type Report, rangeJson, rangeText, render, roleReport } from "./view.js";
@@ -88,7 +87,9 @@ async function perform(member: MemberClient, command: AuthCommand, password: str
       const granted = new Set((await member.rpc(method.roleGet, { role })).perm.map((each) => JSON.stringify(rangeJson(each))));
       const missing = ranges.find((range) => !granted.has(JSON.stringify(rangeJson(range))));
       if (missing !== undefined)
-        throw failure(`the role ${role} has no permission for exactly ${rangeText(missing)}: see quorate role get ${role}`);
+        throw new CommandFailure(
+          `the role ${role} has no permission for exactly ${rangeText(missing)}: see quorate role get ${role}`,
+        );
       for (const range of ranges) await member.rpc(method.roleRevokePermission, { role, ...range });
       const lines = ranges.map((range) => `Permission of ${rangeText(range)} is revoked from role ${role}`);
       return { lines, json: { role, revoked: ranges.map(rangeJson) } };
@@ -127,13 +128,9 @@ function reasonOf(error: unknown): string | null {
   return error instanceof RefusedCall ? error.message.replace(/^etcdserver: /, "") : null;
 }
 
-function failure(message: string): CommandFailure {
-  return new CommandFailure(printable(message));
-}
-
 /** Rephrases the refusals of the Auth service with the names that were typed, and a remedy. */
 function explained(error: unknown, command: AuthCommand): unknown {
-  if (error instanceof ProtobufError) return failure(`the response is malformed: ${error.message}`);
+  if (error instanceof ProtobufError) return new CommandFailure(`the response is malformed: ${error.message}`);
   const user = "user" in command ? command.user : "";
   const role = "role" in command ? command.role : "";
   const invalid =
@@ -150,5 +147,5 @@ function explained(error: unknown, command: AuthCommand): unknown {
     ["role is not granted to the user", `the user ${user} does not have the role ${role}: see quorate user get ${user}`],
     ["invalid auth management", invalid],
   ]).get(reasonOf(error) ?? "");
-  return message === undefined ? error : failure(message);
+  return message === undefined ? error : new CommandFailure(message);
 }

@@ -1,7 +1,8 @@
 /** The output of `quorate user`, `role` and `auth`. */
+import { printable } from "@quorate/raft/internal";
 import { type Permission, Permission_Type } from "../../protocol/gen/authpb_pb.js";
 import { bytesJson } from "../kv/view.js";
-import { printable, printableJson } from "../output/table.js";
+import { printableJson } from "../output/table.js";
 import { ACCESS_TYPES, type AccessType, type KeyRange } from "./settings.js";
 
 export interface Report {

@@ -5,7 +5,6 @@ import { attach, RunsCustomMachine } from "../../embedded/attach.js";
 import { errorFromData } from "../../embedded/control/protocol.js";
 import type { SocketName } from "../../embedded/local-socket.js";
 import { usage } from "../failure.js";
-import { printable } from "../output/table.js";
 import type { Connection } from "./connection.js";
 import { lines } from "./lines.js";
 
@@ -53,11 +52,9 @@ export class NodeClient {
     const group = groups.find(({ name }) => name === this.#group);
     if (group?.state !== "joining") return null;
     const outside = `${status.id} is not a member of group ${group.name}`;
-    return printable(
-      group.voters.length > 0
-        ? `${outside}, which runs on ${group.voters.join(", ")}: run the command there`
-        : `${outside}, and ${group.warnings[0] ?? "could not find its hosts: check them with quorate status, and try again"}`,
-    );
+    return group.voters.length > 0
+      ? `${outside}, which runs on ${group.voters.join(", ")}: run the command there`
+      : `${outside}, and ${group.warnings[0] ?? "could not find its hosts: check them with quorate status, and try again"}`;
   }
 
   async *backup(local: boolean, silenceMs: number): AsyncGenerator<Uint8Array> {
@@ -78,7 +75,7 @@ export class NodeClient {
   async *#replies(request: ControlRequest, silenceMs: number): AsyncGenerator<ControlReply> {
     for await (const line of lines(this.#response(request, silenceMs))) {
       const reply = JSON.parse(line) as ControlReply;
-      if (reply.error !== undefined) throw errorFromData({ ...reply.error, message: printable(reply.error.message) });
+      if (reply.error !== undefined) throw errorFromData(reply.error);
       yield reply;
       if (reply.item === undefined) return;
     }

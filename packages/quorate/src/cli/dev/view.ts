@@ -2,7 +2,7 @@
  * What `quorate dev` shows, as a pure function of its state. On a terminal the whole view is redrawn in place. In a pipe or a
  * file only changed lines are printed.
  */
-import { roleWord } from "@quorate/raft/internal";
+import { logLine, roleWord } from "@quorate/raft/internal";
 import { foldLine } from "../output/table.js";
 import type { EventLevel, StatusReport } from "../serve/report.js";
 
@@ -190,7 +190,7 @@ function rowOf(node: NodeView): Row {
       // Without http://, so that a node's line fits into eighty columns.
       node.clientAddress,
     ],
-    state: stateWords(node),
+    state: logLine(stateWords(node)),
   };
 }
 
@@ -211,7 +211,7 @@ export function reportChanges(previous: ViewState | null, next: ViewState, moves
     const before = previous?.nodes.find(({ name }) => name === node.name);
     const line = (of: NodeView, indexes: boolean): string => plainLine(of, urlOf(next, of.clientAddress), indexes);
     if (before !== undefined && line(before, movesToo) === line(node, movesToo)) return before;
-    lines.push(line(node, true));
+    lines.push(logLine(line(node, true)));
     return node;
   });
   const known = { ...next, nodes };

@@ -1,6 +1,6 @@
 /** The log of `quorate etcd`, in the format of etcd's logger (zap), so that existing log pipelines can parse it. */
 import { appendFileSync } from "node:fs";
-import type { EventLine } from "@quorate/raft/internal";
+import { type EventLine, logLine } from "@quorate/raft/internal";
 import type { GivenFlags } from "./given.js";
 
 const LEVELS = ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"] as const;
@@ -23,14 +23,15 @@ export class EtcdLog {
     this.#outputs = (targets.length === 0 ? ["default"] : targets).map((target) => outputTo(target, given, streams));
   }
 
-  write(level: Level, msg: string, fields: Readonly<Record<string, unknown>> = {}): void {
+  write(level: Level, message: string, fields: Readonly<Record<string, unknown>> = {}): void {
     if (LEVELS.indexOf(level) < this.#threshold) return;
     const ts = new Date().toISOString();
     const caller = "quorate";
+    const msg = logLine(message);
     const details = Object.keys(fields).length === 0 ? [] : [JSON.stringify(fields)];
     const line = this.#isJson
       ? JSON.stringify({ level, ts, caller, msg, ...fields })
-      : [ts, level, caller, msg.replaceAll(/\p{Cc}/gu, " "), ...details].join("\t");
+      : [ts, level, caller, msg, ...details].join("\t");
     for (const output of this.#outputs) output(line);
   }
 

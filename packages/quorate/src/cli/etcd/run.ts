@@ -129,6 +129,6 @@ async function announce(
   if (environment["NOTIFY_SOCKET"] === undefined) return;
   // Node.js cannot write to systemd's datagram socket itself.
   execFile("systemd-notify", ["--ready", `--pid=${process.pid}`], { env: environment }, (error) => {
-    if (error !== null) log.write("warn", `systemd-notify failed, so use Type=exec in the unit file: ${error.message.trim()}`);
+    if (error !== null) log.write("warn", `systemd-notify failed, so use Type=exec in the unit file: ${error.message}`);
   });
 }

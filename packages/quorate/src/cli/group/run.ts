@@ -7,7 +7,7 @@ import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
 import { GRACE_MS } from "../member/node-requests.js";
 import { failureOf } from "../member/retire.js";
-import { printable, printableJson } from "../output/table.js";
+import { printableJson } from "../output/table.js";
 import { shown } from "../parsing/values.js";
 import type { GroupSettings } from "./commands.js";
 import { renderGroup, renderGroups } from "./view.js";
@@ -23,7 +23,7 @@ export async function groupCommand(settings: GroupSettings, print: (line: string
   const result = await host.call({ ...request, options: { timeoutMs } }, timeoutMs + GRACE_MS).catch((error: unknown) => {
     if (error instanceof RaftError && error.reason === "groupNotFound")
       throw new CommandFailure(
-        printable(`there is no group ${shown(name ?? "")}: see quorate group list, and write an object's name as KIND/NAME`),
+        `there is no group ${shown(name ?? "")}: see quorate group list, and write an object's name as KIND/NAME`,
       );
     throw error instanceof CallError ? unreachable(error) : failureOf(error, directory);
   });

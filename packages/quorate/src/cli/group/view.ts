@@ -1,7 +1,7 @@
 /** The output of `quorate group list` and `quorate group show`. Names and values are users' text, so every line is escaped. */
 import { inspect } from "node:util";
-import { defaultCodec, type Inspection, type ListedGroup } from "@quorate/raft/internal";
-import { alignColumns, printable } from "../output/table.js";
+import { defaultCodec, type Inspection, type ListedGroup, printable } from "@quorate/raft/internal";
+import { alignColumns } from "../output/table.js";
 
 const ALL = Number.POSITIVE_INFINITY;
 const COLUMNS = 100;

@@ -1,8 +1,9 @@
 /** Executes the subcommands of `quorate jobs`. They use only etcd's API, so they work with etcd too. */
+import { printable } from "@quorate/raft/internal";
 import { type JobAttempt, type RequestOptions, Store, StoreError, text } from "../../client/index.js";
 import { openChannel } from "../calls/channels.js";
 import { CommandFailure, type ExitCode, messageOf } from "../failure.js";
-import { printable, printableJson } from "../output/table.js";
+import { printableJson } from "../output/table.js";
 import type { JobsCommand, JobsSettings } from "./commands.js";
 import { attemptText, historyText, jobsText, timeOf } from "./view.js";
 
@@ -22,7 +23,7 @@ export async function jobsCommand(
     await write(`${json ? printableJson(result.json) : result.text}\n`);
     return result.exitCode ?? 0;
   } catch (error) {
-    throw error instanceof StoreError ? new CommandFailure((name) => printable(messageOf(error, name)), 1, error) : error;
+    throw error instanceof StoreError ? new CommandFailure((name) => messageOf(error, name), 1, error) : error;
   }
 }
 
@@ -38,7 +39,7 @@ async function perform(
     return { json: { jobs }, text: jobsText(jobs, Date.now()) };
   }
   const { name } = command;
-  const unknown = new CommandFailure(`there is no job "${printable(name)}": quorate jobs lists the names`);
+  const unknown = new CommandFailure(`there is no job "${name}": quorate jobs lists the names`);
   const label = `Job "${printable(name)}"`;
   const describe = async () => {
     const [job] = await store.jobs({ ...options, prefix: name });
@@ -54,9 +55,7 @@ async function perform(
       const failed = command.tick instanceof Date ? undefined : failedTickOf(await store.jobRuns(name, options));
       if (command.tick === "failed" && failed === undefined) {
         await describe();
-        throw new CommandFailure(
-          `job "${printable(name)}" has no failed tick to repeat: pass --tick, or use quorate jobs backfill`,
-        );
+        throw new CommandFailure(`job "${name}" has no failed tick to repeat: pass --tick, or use quorate jobs backfill`);
       }
       const run = await store.runJob(name, {
         ...options,

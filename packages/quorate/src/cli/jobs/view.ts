@@ -1,6 +1,7 @@
 /** Jobs and their runs as text. Any client can write a job's keys, so every string passes through `cell` or `printable`. */
+import { printable } from "@quorate/raft/internal";
 import type { JobAttempt, JobGap, JobStatus } from "../../client/index.js";
-import { alignColumns, printable } from "../output/table.js";
+import { alignColumns } from "../output/table.js";
 
 const NONE = "-";
 const MAX_CELL_LENGTH = 60;

@@ -1,4 +1,5 @@
 /** `quorate locks` prints who holds and who waits for each lock, and `quorate unlock` evicts a holder. */
+import { printable } from "@quorate/raft/internal";
 import { Calls } from "../../client/calls/calls.js";
 import { locksNamed, withOwners } from "../../client/coordination/inspect.js";
 import { unlock } from "../../client/coordination/unlock.js";
@@ -6,7 +7,7 @@ import { listLocks, StoreError } from "../../client/index.js";
 import { type Contender, JOBS_PREFIX, type LockStatus } from "../../protocol/index.js";
 import { openChannel } from "../calls/channels.js";
 import { CommandFailure, messageOf } from "../failure.js";
-import { alignColumns, printable, printableJson } from "../output/table.js";
+import { alignColumns, printableJson } from "../output/table.js";
 import type { LocksSettings } from "./commands.js";
 
 const REQUEST = { timeoutMs: 5000 };
@@ -41,7 +42,7 @@ async function evictHolder(
   // The holder is read first, because its record is deleted when it gives up its lease.
   const holder = (await readLocks()).flatMap(({ holders }) => holders).find((each) => each.token === token);
   if (holder === undefined || !(await unlock(calls, name, token, { ...REQUEST, kind })))
-    throw new CommandFailure(printable(`nothing was changed: ${whyNotEvicted(name, token, await readLocks())}`));
+    throw new CommandFailure(`nothing was changed: ${whyNotEvicted(name, token, await readLocks())}`);
   if (json) return printableJson({ name, evicted: holder });
   const done = printable(`Evicted the holder of ${name} with ${described(holder)}.`);
   return holder.owner === null && !holder.key.startsWith(JOBS_PREFIX) ? `${done}\n${UNKNOWN_HOLDER}` : done;

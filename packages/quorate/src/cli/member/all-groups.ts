@@ -7,7 +7,7 @@ import { describeCallFailure } from "../calls/call-failure.js";
 import { noEndpoint } from "../calls/channels.js";
 import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
-import { printable, printableJson } from "../output/table.js";
+import { printableJson } from "../output/table.js";
 import { jsonOf, type Report, renderOutcome, renderReport } from "./all-groups-view.js";
 import { type Evacuation, GroupReplacement, notChanged, type Outcome, type RunChange } from "./group-replacement.js";
 import { checkedHost, type HostSurvey, SpareHosts } from "./new-hosts.js";
@@ -35,10 +35,10 @@ export async function replaceInAllGroups(
     throw usage("--all-groups replaces one host at a time: pass one name in --remove, and at most one address in --add");
   let survey = await surveyHost(settings);
   if (survey.placement !== undefined)
-    throw new CommandFailure(printable(`this cluster places its groups itself: run quorate member retire ${old} instead`));
+    throw new CommandFailure(`this cluster places its groups itself: run quorate member retire ${old} instead`);
   const evacuation = { settings, old, given: given && checkedHost(survey, given, old), lost: new Set<string>(), run, nowMs };
   if (listing(survey, old).length === 0 && !survey.status.members.some(({ name }) => name === old))
-    throw new CommandFailure(printable(`${old} is not a host, and no local group lists it: run quorate status to see the names`));
+    throw new CommandFailure(`${old} is not a host, and no local group lists it: run quorate status to see the names`);
   const passes = new Passes(evacuation, settings.json === true ? () => {} : (redraw ?? print));
   const show = (report: Report): ExitCode => {
     if (settings.json !== true) redraw?.("");

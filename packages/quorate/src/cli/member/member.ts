@@ -5,12 +5,13 @@
  * again, and either waits for the change in progress or resubmits it. Transient rejections are retried until the timeout.
  */
 
+import { printable } from "@quorate/raft/internal";
 import type { ChangeProgress, MembersView, WantedMemberChange } from "../../server/http/members/protocol.js";
 import { describeCallFailure } from "../calls/call-failure.js";
 import { noEndpoint } from "../calls/channels.js";
 import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
-import { printable, printableJson } from "../output/table.js";
+import { printableJson } from "../output/table.js";
 import { MemberAccess } from "./access.js";
 import { replaceInAllGroups } from "./all-groups.js";
 import type { RunChange } from "./group-replacement.js";
@@ -212,7 +213,7 @@ class ChangeRun {
 
   #failure(sentence: string): CommandFailure {
     this.#host.redraw?.("");
-    return new CommandFailure(printable(sentence));
+    return new CommandFailure(sentence);
   }
 
   #tooLate(): CommandFailure {

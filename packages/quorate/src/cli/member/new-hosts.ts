@@ -2,7 +2,6 @@
 import type { Description } from "@quorate/raft/internal";
 import type { WantedMemberChange } from "../../server/http/members/protocol.js";
 import { CommandFailure } from "../failure.js";
-import { printable } from "../output/table.js";
 
 export type HostSurvey = Required<Pick<Description, "groups" | "status">> & Pick<Description, "placement">;
 type GivenHost = Extract<WantedMemberChange, { readonly kind: "replace" }>["add"][number];
@@ -12,14 +11,13 @@ export type NewHost = GivenHost & { readonly name: string };
 export function checkedHost({ status: { members, peers } }: HostSurvey, given: GivenHost, old: string): NewHost {
   const { name, address } = given;
   const host = members.find((member) => member.address === address && member.name === (name ?? member.name));
-  const refuse = (message: string): CommandFailure => new CommandFailure(printable(message));
   if (host === undefined)
-    throw refuse(
+    throw new CommandFailure(
       `there is no host ${name === undefined ? "" : `${name} `}at ${address}: use an address from quorate member list, or first run quorate member add`,
     );
-  if (host.name === old) throw refuse(`${address} is the address of ${old} itself: pass another host in --add`);
+  if (host.name === old) throw new CommandFailure(`${address} is the address of ${old} itself: pass another host in --add`);
   if (peers.some((peer) => peer.name === host.name && !peer.connected))
-    throw refuse(`${host.name} is not connected: start it first`);
+    throw new CommandFailure(`${host.name} is not connected: start it first`);
   return { ...given, name: host.name };
 }
 

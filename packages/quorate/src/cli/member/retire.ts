@@ -8,7 +8,7 @@ import { describeCallFailure } from "../calls/call-failure.js";
 import { noEndpoint } from "../calls/channels.js";
 import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
-import { printable, printableJson } from "../output/table.js";
+import { printableJson } from "../output/table.js";
 import { stuckGroupLines, withCommands } from "../status/placement-view.js";
 import { GRACE_MS } from "./node-requests.js";
 import type { MemberSettings, Retirement } from "./settings.js";
@@ -91,7 +91,7 @@ class Progress {
 }
 
 export function failureOf(error: unknown, directory: string | undefined): unknown {
-  if (error instanceof RaftError) return new CommandFailure(printable(withCommands(error.message)));
+  if (error instanceof RaftError) return new CommandFailure(withCommands(error.message));
   if (!(error instanceof CallError)) return error;
   return new CommandFailure(
     `${directory}: ${describeCallFailure(error)}. The cluster may have received the request: repeat the command through any host`,

@@ -1,6 +1,7 @@
 /** What `quorate member` prints: the table of members, the progress of a change, and its result. Pure functions. */
+import { printable } from "@quorate/raft/internal";
 import type { ChangeProgress, MembersView, MemberView, WantedMemberChange } from "../../server/http/members/protocol.js";
-import { alignColumns, printable } from "../output/table.js";
+import { alignColumns } from "../output/table.js";
 
 const HEADINGS = ["NAME", "ID", "ROLE", "PEERS AT", "CLIENTS AT", "LOG"] as const;
 

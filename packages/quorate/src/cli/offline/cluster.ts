@@ -5,12 +5,11 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { BackupProgress, ClusterBackup, ClusterRestore, GroupFailure } from "@quorate/raft";
-import { type ControlReply, type ControlRequest, checkClusterBackup, type GroupsFailed } from "@quorate/raft/internal";
+import { type ControlReply, type ControlRequest, checkClusterBackup, type GroupsFailed, printable } from "@quorate/raft/internal";
 import { hasLiveNode } from "../../embedded/attach.js";
 import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
 import { failureOf, NO_SILENCE_LIMIT } from "../member/retire.js";
-import { printable } from "../output/table.js";
 import { type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
 import { type OfflineHost, report } from "./host.js";
 import { megabytes, type ProgressDisplay, withProgress } from "./progress.js";
@@ -122,7 +121,7 @@ function shownOn(display: ProgressDisplay): (progress: BackupProgress) => void {
 /** Names every group, although the message has only a few. */
 function fail(command: { readonly json?: boolean }, { message, failures }: GroupsFailed, host: OfflineHost): never {
   report(host, command, failures.map(lineOf), { failures });
-  throw new CommandFailure(printable(message));
+  throw new CommandFailure(message);
 }
 
 function lineOf({ name, reason }: GroupFailure): string {

@@ -1,10 +1,9 @@
 /** Formats log entries as human-readable text. */
 
 import { type Configuration, decodeConfiguration } from "@quorate/raft/core";
-import { decodeSessionEntry, describeCommands } from "@quorate/raft/internal";
+import { decodeSessionEntry, describeCommands, printable } from "@quorate/raft/internal";
 import { ProtobufError } from "../../protocol/index.js";
 import { commandText, commandWrites, quoted } from "../../store/index.js";
-import { printable } from "../output/table.js";
 
 export interface EntryContent {
   readonly type: string | null;

@@ -1,9 +1,9 @@
 /** What `quorate log inspect` and `quorate log verify` print. */
 
 import type { Finding, ScannedDirectory } from "@quorate/raft";
-import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/internal";
+import { hexadecimal, incarnationText, printable, worstOf } from "@quorate/raft/internal";
 import type { ExitCode } from "../failure.js";
-import { printable, printableJson } from "../output/table.js";
+import { printableJson } from "../output/table.js";
 import type { EntryRange } from "./commands.js";
 import { configurationText, type EntryItem, entryItems } from "./entry-text.js";
 

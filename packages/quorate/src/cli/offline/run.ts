@@ -23,12 +23,12 @@ import {
   incarnationText,
   planRecoveryInPlace,
   prepareRecovery,
+  printable,
 } from "@quorate/raft/internal";
 import { hasLiveNode, hasLiveSocket } from "../../embedded/attach.js";
 import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
 import { acceptAsIs } from "../../server/restored-as-is.js";
 import { CommandFailure, type ExitCode, isExpected, messageOf, usage } from "../failure.js";
-import { printable } from "../output/table.js";
 import { deleteAbandoned, deleteOlder, nextInSeries, readHead } from "./backup-series.js";
 import { backUpCluster, cancelRestore, checkCluster, isOfCluster, restoreCluster, restoreGroup } from "./cluster.js";
 import { type NewClusterArgs, type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";

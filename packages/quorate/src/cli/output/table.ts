@@ -1,4 +1,5 @@
 /** Aligns text in columns, and wraps long lines. */
+import { printable } from "@quorate/raft/internal";
 
 /** The headings, followed by the rows. The last column is not padded. */
 export function alignColumns(
@@ -32,11 +33,6 @@ export function foldLine(line: string, columns: number, indent: number): string[
     rest = `${" ".repeat(Math.min(indent, columns - 1))}${left}`;
   }
   return [...lines, rest];
-}
-
-/** Escapes control characters. Text from other clients must not break the layout or control the terminal. */
-export function printable(text: string): string {
-  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 /** One line of JSON for a terminal. `JSON.stringify` leaves some control characters in place, and their escapes are valid JSON too. */

@@ -1,6 +1,8 @@
 /** `quorate purge`: asks the member in a directory to purge its cluster, and shows what was out of reach. */
+
 import { text } from "node:stream/consumers";
 import type { OutOfReach, PurgeResult } from "@quorate/raft";
+import { printable } from "@quorate/raft/internal";
 import { CallError } from "../../client/index.js";
 import { httpRequest } from "../../embedded/http-request.js";
 import { PURGE_PATH } from "../../server/http/local-protocol.js";
@@ -10,7 +12,7 @@ import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import { GRACE_MS } from "../member/node-requests.js";
 import { failureOf } from "../member/retire.js";
-import { printable, printableJson } from "../output/table.js";
+import { printableJson } from "../output/table.js";
 import type { PurgeSettings } from "./command.js";
 
 /** A healthy cluster can have these at any time, and repeating the command would not change that. */
@@ -42,7 +44,5 @@ async function purgeStore({ directory, timeoutMs }: PurgeSettings): Promise<unkn
   const { status, body } = await httpRequest(directory, `${PURGE_PATH}?timeoutMs=${timeoutMs}`, "{}", settings);
   const content = await text(body);
   if (status === 200) return JSON.parse(content);
-  throw new CommandFailure(
-    status === 404 ? `the store in ${directory} runs a release that cannot purge: upgrade it` : printable(content.trim()),
-  );
+  throw new CommandFailure(status === 404 ? `the store in ${directory} runs a release that cannot purge: upgrade it` : content);
 }

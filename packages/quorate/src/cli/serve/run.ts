@@ -5,7 +5,7 @@
 
 import { hostname } from "node:os";
 import type { EventOptions, NodeEvent, NodeStatus, ReplicaExtras } from "@quorate/raft";
-import { describeEvent, type EventLine, RepeatedWarnings, roleWord, WITHOUT_COMMITS } from "@quorate/raft/internal";
+import { describeEvent, type EventLine, logLine, RepeatedWarnings, roleWord, WITHOUT_COMMITS } from "@quorate/raft/internal";
 import { refuseEtcdDirectory } from "../etcd/etcd-directory.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import type { ServeSettings } from "./options.js";
@@ -78,7 +78,7 @@ export async function serve(
   const print = host.log ?? ((line: EventLine): void => host.print(formatEventLine(name, line, new Date())));
   const report = (line: EventLine): void => {
     print(line);
-    host.report({ type: "event", level: line.level, text: line.text });
+    host.report({ type: "event", level: line.level, text: logLine(line.text) });
   };
   refuseEtcdDirectory(settings.directory);
   const server = await open(settings, {
@@ -276,5 +276,5 @@ export function statusReport(settings: ServeSettings, status: NodeStatus): Statu
 
 /** `12:03:04.123 a warning: …` */
 function formatEventLine(name: string, line: EventLine, at: Date): string {
-  return `${at.toISOString().slice(11, 23)} ${name} ${line.level === "info" ? "" : `${line.level}: `}${line.text}`;
+  return logLine(`${at.toISOString().slice(11, 23)} ${name} ${line.level === "info" ? "" : `${line.level}: `}${line.text}`);
 }

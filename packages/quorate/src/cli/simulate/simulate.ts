@@ -5,7 +5,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import { startWorker } from "@quorate/raft/internal";
+import { printable, startWorker } from "@quorate/raft/internal";
 import { errorMessage } from "@quorate/raft/internal/helpers";
 import {
   explainFinding,
@@ -20,7 +20,6 @@ import {
 } from "@quorate/raft/sim";
 import { builtFile } from "../../api/package-files.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
-import { printable } from "../output/table.js";
 import type { SimulateSettings } from "./settings.js";
 import { LONG_RUN, Tally } from "./tally.js";
 import type { Outcome, Task } from "./worker.js";

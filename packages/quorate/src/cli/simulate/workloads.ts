@@ -3,7 +3,6 @@ import { pathToFileURL } from "node:url";
 import { errorMessage } from "@quorate/raft/internal/helpers";
 import { forgetfulRegisters, type Plan, registers, type Workload } from "@quorate/raft/sim";
 import { usage } from "../failure.js";
-import { printable } from "../output/table.js";
 import { shown } from "../parsing/values.js";
 
 export const DEFAULT_WORKLOAD = registers.name;
@@ -55,5 +54,5 @@ export async function workloadOfPlan(file: string, { workload: saved }: Plan, gi
   if (workload?.name === saved.name) return workload;
   const mismatch = workload === null ? "" : `, but ${given} exports ${shown(workload.name)}`;
   const remedy = saved.builtIn ? "omit --workload" : "pass the module that exports it, as in --workload ./workload.js";
-  throw usage(printable(`${file} is a plan of the workload ${shown(saved.name)}${mismatch}: ${remedy}`));
+  throw usage(`${file} is a plan of the workload ${shown(saved.name)}${mismatch}: ${remedy}`);
 }

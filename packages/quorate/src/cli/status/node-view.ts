@@ -1,10 +1,10 @@
 /** The output of `quorate status` for a node, replica or host. */
 import type { NodeReadiness, NodeStatus } from "@quorate/raft";
-import { type Description, roleWord } from "@quorate/raft/internal";
+import { type Description, printable, roleWord } from "@quorate/raft/internal";
 import { viewOf } from "../../server/http/members/changes.js";
 import { obstaclesIn, renderMembers } from "../member/view.js";
 import { groupNames, namesByProblem } from "../output/group-problems.js";
-import { alignColumns, printable, printableJson } from "../output/table.js";
+import { alignColumns, printableJson } from "../output/table.js";
 import { renderPlacement, stuckGroupLines } from "./placement-view.js";
 
 export interface NodeReport extends Description, NodeReadiness {
@@ -19,7 +19,7 @@ const MAX_VISIBLE_ROWS = 20;
 
 export function renderNodeStatus(report: NodeReport): string[] {
   const { endpoint, status, peerTls, ready, reason, groups, placement } = report;
-  if (report.isElsewhere === true) return [reason ?? ""];
+  if (report.isElsewhere === true) return [printable(reason ?? "")];
   const { id, leader, currentTerm, commitIndex, lastApplied, machine } = status;
   const shownElsewhere = [reason, ...obstaclesIn(status.members)];
   const cells = [

@@ -1,7 +1,9 @@
 /** How `quorate status` and `quorate member retire` show placement. */
+
 import type { PlacementStatus, StuckGroup } from "@quorate/raft";
+import { printable } from "@quorate/raft/internal";
 import { groupNames, namesByProblem } from "../output/group-problems.js";
-import { alignColumns, printable } from "../output/table.js";
+import { alignColumns } from "../output/table.js";
 
 export function renderPlacement(placement: PlacementStatus): string[] {
   const rows = placement.hosts.map(({ name, zone, replicas, retiring }) => [

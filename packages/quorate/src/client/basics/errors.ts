@@ -89,14 +89,47 @@ export function describeValue(value: unknown): string {
   return inspect(value, { depth: 0, breakLength: Number.POSITIVE_INFINITY, maxStringLength: 100, maxArrayLength: 3 });
 }
 
+function isError(value: unknown): value is Error {
+  return value instanceof Error || types.isNativeError(value);
+}
+
 export function messageOf(error: unknown): string {
-  if (error instanceof Error || types.isNativeError(error)) return error.message;
+  if (isError(error)) return error.message;
   // Unlike `String`, this does not throw for an object without a prototype.
   return typeof error === "string" ? error : describeValue(error);
 }
 
 const MAX_DESCRIBED_ERRORS = 10;
 const MAX_DESCRIPTION_LENGTH = 1000;
+const MAX_SEARCHED_ERRORS = 1000;
+
+function causesOf({ cause, errors }: Error & { readonly errors?: unknown }): unknown[] {
+  const aggregated: unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_SEARCHED_ERRORS) : [];
+  return [...aggregated, ...(cause == null ? [] : [cause])];
+}
+
+/** The cause of such an error is the codec's. It may quote the value, so it must reach neither a log nor a job's history. */
+function isBadValue(error: unknown): boolean {
+  return error instanceof StoreError && error.code === "badValue";
+}
+
+/**
+ * Loggers print an error with all its causes. If a codec's error is among them, this returns a stand-in that has only the
+ * description and the stack. It never throws.
+ */
+export function withoutCodecErrors(error: unknown): unknown {
+  try {
+    if (!isError(error)) return error;
+    const chain = new Set<unknown>([error]);
+    for (const each of chain) {
+      if (isBadValue(each)) return Object.assign(new Error(describeError(error)), { stack: error.stack });
+      if (isError(each) && chain.size < MAX_SEARCHED_ERRORS) for (const cause of causesOf(each)) chain.add(cause);
+    }
+  } catch {
+    // A logger cannot read these properties either.
+  }
+  return error;
+}
 
 /** The messages of an error and of its causes, such as "fetch failed: connect ECONNREFUSED 10.0.0.7:443". It never throws. */
 export function describeError(error: unknown): string {
@@ -104,10 +137,9 @@ export function describeError(error: unknown): string {
   const describe = (each: unknown): string => {
     if (seen.has(each) || seen.size === MAX_DESCRIBED_ERRORS) return "";
     seen.add(each);
-    if (!(each instanceof Error || types.isNativeError(each))) return messageOf(each);
-    const { name, cause, errors, code } = each as Error & { readonly errors?: unknown; readonly code?: unknown };
-    const aggregated: unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_DESCRIBED_ERRORS) : [];
-    const causes = [...aggregated, ...(cause == null ? [] : [cause])];
+    if (!isError(each)) return messageOf(each);
+    const { name, code } = each as Error & { readonly code?: unknown };
+    const causes = isBadValue(each) ? [] : causesOf(each);
     // An error's `message` can be set to anything, and often repeats that of its cause.
     const message = messageOf(each.message);
     const details = new Set(causes.map(describe).filter((text) => !message.includes(text)));

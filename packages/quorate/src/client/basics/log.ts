@@ -1,8 +1,8 @@
 /** Where a store reports what it cannot throw: to the application's logger if there is one, and otherwise as process warnings. */
 
 import { inspect } from "node:util";
-import { detached, type OptionRule } from "@quorate/raft/internal";
-import { describeError } from "./errors.js";
+import { detached, emitWarning, logLine, type OptionRule, WARNING_NAME } from "@quorate/raft/internal";
+import { describeError, withoutCodecErrors } from "./errors.js";
 
 /** The part of pino's interface that the store uses. `console` fits too. */
 export interface Logger {
@@ -36,15 +36,16 @@ export interface Log {
 const LEVELS = ["debug", "info", "warn", "error"] as const;
 /** Bounds the set of reported topics, which could otherwise grow without limit because some messages contain a key. */
 const MAX_REMEMBERED = 1000;
-const WARNING_NAME = "QuorateWarning";
+const MAX_TRACE_LINES = 200;
 
-function emitWarning(message: string): void {
-  process.emitWarning(message, WARNING_NAME);
+/** An error with its stack and causes. The lines after the first are indented, so that none can pose as a log line. */
+function traceOf(error: unknown): string {
+  return inspect(error).split("\n", MAX_TRACE_LINES).map(logLine).join("\n  ");
 }
 
 /** Node.js prints a warning's `detail`, but not its `cause`. */
-function emitFailure(message: string, cause: unknown): void {
-  const detail = inspect(cause);
+function emitFailure(text: string, cause: unknown): void {
+  const [message, detail] = [logLine(text), traceOf(cause)];
   try {
     process.emitWarning(Object.assign(new Error(message, { cause }), { name: WARNING_NAME, detail }));
   } catch {
@@ -75,8 +76,9 @@ export function createLog(logger: Logger | null, fallback = emitWarning): Log {
     failure(message, error, fields) {
       const text = `${message}: ${describeError(error)}`;
       // pino serializes the field `err` with its stack and causes.
-      if (logger !== null) logger.error({ ...fields, err: error }, text);
-      else emitFailure(text, error);
+      const err = withoutCodecErrors(error);
+      if (logger !== null) logger.error({ ...fields, err }, text);
+      else emitFailure(text, err);
     },
   };
 }
@@ -94,7 +96,7 @@ function writerOf(given: object): Write | null {
   if (!hasMethods<MessageLogger>(given, ["log", "warn", "error"])) return null;
   return (level, fields, message) => {
     // NestJS prints any other argument as a message of its own, or takes it for the name of the context.
-    if (level === "error" && "err" in fields) given.error(message, inspect(fields.err));
+    if (level === "error" && "err" in fields) given.error(message, traceOf(fields.err));
     else given[level === "info" ? "log" : level]?.(message);
   };
 }
@@ -110,7 +112,7 @@ export function logOf(given: Logger | MessageLogger | undefined): Log {
   if (write === null) return PROCESS_LOG;
   const logger = createLogger((level, fields, message) => {
     try {
-      detached(() => write(level, fields, message));
+      detached(() => write(level, fields, logLine(message)));
     } catch (error) {
       emitWarning(`the logger threw ${String(error)} while logging: ${message}`);
     }

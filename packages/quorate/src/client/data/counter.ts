@@ -184,7 +184,7 @@ async function totalsOf(
   // A copy, because callers keep arriving while an asynchronous schema runs.
   for (const each of Array.from(waiting)) {
     if (!Number.isSafeInteger(total)) {
-      const why = `the value of "${name}" is ${describeValue(stored)}, but increment needs a safe integer in decimal: overwrite or delete it`;
+      const why = `the value of "${name}" is not a safe integer in decimal, which increment needs: overwrite or delete it`;
       each.reject(new StoreError("badValue", why));
     } else if (Number.isSafeInteger(total + each.by)) {
       try {
@@ -196,7 +196,7 @@ async function totalsOf(
       } catch (error) {
         each.reject(error);
       }
-    } else each.reject(new StoreError("badValue", `"${name}" is ${total}, and adding ${each.by} would exceed the safe integers`));
+    } else each.reject(new StoreError("badValue", `adding ${each.by} to "${name}" would exceed the safe integers`));
   }
   return totals;
 }

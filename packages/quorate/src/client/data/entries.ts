@@ -3,7 +3,7 @@ import { types } from "node:util";
 import { isNamedAfterItsLease, type KeyValue } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
 import { type Codec, isPending, validationOf } from "../basics/codec.js";
-import { messageOf, StoreError } from "../basics/errors.js";
+import { StoreError } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import type { LifetimeOptions } from "./expiring-keys.js";
 import { contains, type KeyRange, keyAfter, keyBytes, keyText } from "./keys.js";
@@ -81,13 +81,18 @@ export function toWrite<Input>(
   return { write, validated: validateWrite(codec, key, write.value, value) };
 }
 
+/** The codec's own message stays in `cause`, because it may quote the value, and applications log our messages. */
+function badValue(message: string, cause: unknown): StoreError {
+  return new StoreError("badValue", `${message}. The error's cause has the codec's reason`, { cause });
+}
+
 function encodeValue<Input>(codec: Codec<unknown, Input>, key: string, value: Input): Uint8Array {
   try {
     const bytes = validationOf(codec)?.serialize(value) ?? codec.encode(value);
     if (types.isUint8Array(bytes)) return bytes;
     throw new TypeError(`the codec returned ${typeof bytes}, but must return a Uint8Array`);
   } catch (error) {
-    throw new StoreError("badValue", `the value for "${key}" cannot be encoded: ${messageOf(error)}`, { cause: error });
+    throw badValue(`the value for "${key}" cannot be encoded`, error);
   }
 }
 
@@ -101,7 +106,7 @@ export function validateWrite(
   const validation = validationOf(codec);
   if (validation === undefined) return null;
   const fail = (error: unknown): never => {
-    throw new StoreError("badValue", `the value for "${key}" is invalid: ${messageOf(error)}`, { cause: error });
+    throw badValue(`the value for "${key}" is invalid`, error);
   };
   try {
     const result = validation.check(bytes, value);
@@ -121,9 +126,8 @@ export function toEntry<Value>(codec: Codec<Value, never>, keyValue: KeyValue): 
   const key = keyText(keyValue.key);
   const entryOf = ({ value }: { readonly value: Value }): Entry<Value> => ({ key, value, revision, createRevision, version });
   const fail = (error: unknown): never => {
-    const why = `the value of "${key}", written at revision ${revision}, cannot be decoded: ${messageOf(error)}`;
-    const remedy = "Overwrite or delete the key, or skip it with the option onBadValue of list, scan and watch";
-    throw new StoreError("badValue", `${why}. ${remedy}`, { cause: error });
+    const remedy = "overwrite or delete the key, or skip it with the option onBadValue of list, scan and watch";
+    throw badValue(`the value of "${key}", written at revision ${revision}, cannot be decoded: ${remedy}`, error);
   };
   try {
     const decoded = validationOf(codec)?.decode(keyValue.value) ?? { value: codec.decode(keyValue.value) };

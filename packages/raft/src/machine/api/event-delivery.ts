@@ -2,6 +2,7 @@
  * Passes a versioned machine's events to their handlers while this node leads. An event leaves the replicated state only after its
  * handler has succeeded, so a crash at any point makes the next leader deliver it again.
  */
+import { emitWarning } from "../../platform/log/process-warning.js";
 import "../../runtime/api/dispose-symbols.js";
 import { setMaxListeners } from "node:events";
 import { isRecord } from "../../core/option-names.js";
@@ -287,7 +288,7 @@ export class EventDelivery implements EventHandling {
   }
 
   #warn(message: string): void {
-    if (!logWarning(this.#node, message)) process.emitWarning(message, "QuorateWarning");
+    if (!logWarning(this.#node, message)) emitWarning(message);
   }
 
   /** The events that are handled in one turn share their entries. */

@@ -1,5 +1,7 @@
 /** Describes an entry's changes to the state, for tools that display the log. */
+
 import { inspect } from "node:util";
+import { printable } from "../../runtime/printable.js";
 import type { Change } from "../values/change.js";
 
 type Limits = Readonly<Record<"edits" | "pathLength" | "valueLength" | "depth", number>>;
@@ -56,11 +58,7 @@ function literal(value: unknown, { valueLength, depth }: Limits): string {
     maxStringLength: valueLength,
   });
   // `inspect` escapes most control characters, but not those that reorder or break a line.
-  const escaped = text.replaceAll(
-    /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu,
-    (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
-  return shortened(escaped, valueLength);
+  return shortened(printable(text), valueLength);
 }
 
 export function shortened(text: string, maxLength: number): string {

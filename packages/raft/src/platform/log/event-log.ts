@@ -1,5 +1,7 @@
 /** Decides which of a member's events are logged, and at which level. */
+
 import type { NodeEvent, NodeStatus } from "../../runtime/index.js";
+import { logLine } from "../../runtime/printable.js";
 import { describeDetail, describeEvent, type EventLine } from "./event-lines.js";
 import { RepeatedWarnings } from "./repeated-warnings.js";
 
@@ -31,7 +33,9 @@ export class EventLog {
     const line = describeEvent(event);
     const text = line?.text ?? describeDetail(event);
     if (text === null) return;
-    const subject = group === undefined ? { event } : { group, event };
+    // A warning's text would otherwise reach a structured logger unshortened, as a field.
+    const field = event.type === "warning" ? { ...event, message: logLine(event.message) } : event;
+    const subject = group === undefined ? { event: field } : { group, event: field };
     if (line === null) this.#line("debug", subject, text);
     // A host can have thousands of groups, each of which sees every connection and has its own elections.
     else if (line.level === "info" && group !== undefined) this.#line("debug", subject, text);

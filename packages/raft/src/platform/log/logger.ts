@@ -1,10 +1,13 @@
 /** Connects a node to the application's logger. */
+
 import { shown } from "../../runtime/api/given-options.js";
 import { describeDivergence } from "../../runtime/group/divergence/divergence.js";
 import type { GroupHost } from "../../runtime/host/group-host.js";
 import type { Group, NodeEvent, NodeLogger, StateMachine } from "../../runtime/index.js";
+import { logLine } from "../../runtime/printable.js";
 import { detached } from "../process/async-context.js";
 import { EventLog, type WriteLog } from "./event-log.js";
+import { emitWarning } from "./process-warning.js";
 
 /** Reads the option `logger`. Returns null if there is none. */
 export function writerOf(logger: NodeLogger | undefined): WriteLog | null {
@@ -13,14 +16,14 @@ export function writerOf(logger: NodeLogger | undefined): WriteLog | null {
   let hasFailed = false;
   const failed = (error: unknown): void => {
     if (!hasFailed)
-      warn(`the logger failed, so log lines may be missing: ${error instanceof Error ? error.message : shown(error)}`);
+      emitWarning(`the logger failed, so log lines may be missing: ${error instanceof Error ? error.message : shown(error)}`);
     hasFailed = true;
   };
   return (level, fields, message) => {
     try {
       const method: unknown = Reflect.get(logger, level);
-      const returned =
-        typeof method === "function" && detached((): unknown => Reflect.apply(method, logger, argumentsOf(fields, message)));
+      if (typeof method !== "function") return;
+      const returned = detached((): unknown => Reflect.apply(method, logger, argumentsOf(fields, logLine(message))));
       if (returned instanceof Promise) returned.catch(failed);
     } catch (error) {
       failed(error);
@@ -37,20 +40,16 @@ function conventionOf(logger: NodeLogger): (fields: object, message: string) => 
   return "log" in logger ? (fields, message) => [message, fields] : (fields, message) => [fields, message];
 }
 
-function warn(message: string): void {
-  process.emitWarning(message, "QuorateWarning");
-}
-
 /** Logs a warning, or emits it as a process warning if there is no logger. */
 export function warnThrough(logger: NodeLogger | undefined, message: string): void {
   const write = writerOf(logger);
-  if (write === null) warn(message);
+  if (write === null) emitWarning(message);
   else write("warn", {}, message);
 }
 
 /** Members that have diverged give wrong answers, so a program must hear of it even if it has no logger. */
 function warnOfDivergence(event: NodeEvent, group?: string): void {
-  if (event.type === "diverged") warn(`${group === undefined ? "" : `in group ${group}, `}${describeDivergence(event)}`);
+  if (event.type === "diverged") emitWarning(`${group === undefined ? "" : `in group ${group}, `}${describeDivergence(event)}`);
 }
 
 /** Returns a function that reports a node's hazards, each only once, even if all groups of a host have it. */
@@ -65,7 +64,7 @@ function hazardReporter(report: (message: string) => void): (node: Group | undef
 }
 
 /** Logs the events of an open node until it stops. Without a logger, `onHazard` gets the warnings that put data at risk. */
-export function logNode(node: Group, write: WriteLog | null, onHazard = warn): EventLog | null {
+export function logNode(node: Group, write: WriteLog | null, onHazard = emitWarning): EventLog | null {
   if (write === null) {
     const reportHazards = hazardReporter(onHazard);
     reportHazards(node);
@@ -83,7 +82,7 @@ export function logNode(node: Group, write: WriteLog | null, onHazard = warn): E
 export function logHost(host: GroupHost<StateMachine>, write: WriteLog | null): void {
   const log = logNode(host.root, write);
   if (log === null) {
-    const reportHazards = hazardReporter(warn);
+    const reportHazards = hazardReporter(emitWarning);
     for (const { node } of host.groups) reportHazards(node);
     host.onGroupEvent = ({ name }, event) =>
       event.type === "warning" ? reportHazards(host.find(name)?.node) : warnOfDivergence(event, name);

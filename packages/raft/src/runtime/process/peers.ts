@@ -23,8 +23,8 @@ import type { NodeOptions } from "../api/options.js";
 import type { Handshake } from "../group/context.js";
 import { memberName, memberOf } from "../member-id.js";
 import type { Channel, Clock, Hello, PeerAddress, PeerHello, Transport } from "../ports.js";
+import { printable } from "../printable.js";
 import { type Timer, Timers } from "../timers.js";
-import { printable } from "../wire/handshake.js";
 import { AnnouncedAddresses, isSameMember } from "./announced-addresses.js";
 
 const MAX_NON_MEMBERS = 16;
@@ -279,7 +279,7 @@ export class Peers {
 
   /** A main connection could not be opened. `rejection` is null if no node responded. Both texts are untrusted. */
   dialFailed(name: string, rejection: string | null, reason = "no response"): void {
-    const failure = printable((rejection ?? reason).slice(0, MAX_REASON_LENGTH));
+    const failure = printable(rejection ?? reason).slice(0, MAX_REASON_LENGTH);
     this.#noteDial(name, { handshake: rejection === null ? null : { rejection: failure }, failure });
   }
 

@@ -11,10 +11,12 @@
  * A handshake is at most 4 KiB, and is not trusted until its checksum has been verified. A problem is thrown as a `DecodeError`
  * whose message is a clause about the sender, such as "it chose …" or "its handshake is …".
  */
+
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import { decodeUtf8, encodeUtf8 } from "../../core/utf8.js";
 import { crc32c } from "../crc32c.js";
 import type { Channel, Hello, PeerHello } from "../ports.js";
+import { printable } from "../printable.js";
 import { big64, type Field, listOf, notEmpty, raw, struct, text, u64 } from "./fields.js";
 
 export interface VersionRange {
@@ -271,11 +273,6 @@ export function decodeCopyRefusal({ kind, body }: Envelope): { readonly by: stri
 export function decodeIdentity(body: Uint8Array): Hello | null {
   const decoded = decoding(() => hello.read(new ByteReader(body)));
   return decoded.ok ? decoded.value : null;
-}
-
-/** Control characters could rewrite what a terminal shows. */
-export function printable(reason: string): string {
-  return reason.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, " ");
 }
 
 function readBody<T>(body: Uint8Array, field: Field<T>, what: string): T {

@@ -214,7 +214,7 @@ describe("rejections", () => {
   });
 
   test("a reason cannot inject terminal control sequences", () => {
-    expect(reported(encodeRefused("a\u001b[2Jb\n\u202ec"))).toBe("a [2Jb  c");
+    expect(reported(encodeRefused("a\u001b[2Jb\n\u202ec"))).toBe("a\\u001b[2Jb\\u000a\\u202ec");
   });
 
   test("a reason that is not valid text, or is too long, is rejected", () => {

@@ -8,7 +8,7 @@ import { type Configuration, isPlaceholder, type MemberRecord } from "../../../c
 import type { MemberId } from "../../../core/types.js";
 import type { NewMember } from "../../api/node.js";
 import { memberName, memberOf } from "../../member-id.js";
-import { printable } from "../../wire/handshake.js";
+import { printable } from "../../printable.js";
 import type { GroupPeers } from "../context.js";
 
 /** What one member knows. */
