@@ -20,6 +20,7 @@ import { emitWarning } from "./platform/log/process-warning.js";
 import { detached, emptyContextReady } from "./platform/process/async-context.js";
 import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
+import { withPendingLimits } from "./platform/process/heap-limit.js";
 import { createProber } from "./platform/tcp/create-transport.js";
 import { Exposure } from "./platform/tcp/exposure.js";
 import { firstRemote } from "./platform/tcp/loopback-name.js";
@@ -131,7 +132,7 @@ async function open<Machine extends StateMachine>(
 ): Promise<Replica<Machine>> {
   const write = writerOf(options.logger);
   const log = discoveryLogOf(extras, write);
-  const settings = checkReplicaOptions(options, defaultReplicaName());
+  const settings = checkReplicaOptions(withPendingLimits(options, "node"), defaultReplicaName());
   const lookup = createLookup(options.discover);
   await checkExposure(options, lookup);
   const lookupBeforeRecovery = retryingLookup(lookup, ({ message }) =>
