@@ -1,9 +1,9 @@
-/** A seeded bug is one small edit of the source that breaks one guarantee. It names the test that must catch it. */
+/** A seeded bug is one small edit of the source that breaks a stated invariant or promise. It names the test that must catch it. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 export interface Mutant {
-  /** Two letters for the area, and a number. An ID is never reused. */
+  /** Two letters for the part of the code, and two digits. */
   readonly id: string;
   /** What the edited code does wrong. */
   readonly title: string;
