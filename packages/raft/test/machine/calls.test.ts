@@ -99,7 +99,8 @@ describe("a watch", () => {
 
   test.each<[string, (cents: number) => unknown, string[]]>([
     ["Temporal values", (days) => Temporal.Duration.from({ days }), ["P1D", "P2D"]],
-    ["values that its codec restores", (cents) => Float64Array.of(cents), ["1", "2"]],
+    ["typed arrays", (cents) => Float64Array.of(cents), ["1", "2"]],
+    ["values that its codec restores", (cents) => new RegExp(`${cents}`), ["/1/", "/2/"]],
     ["private fields", (cents) => new Money(cents), ["1", "2"]],
   ])("notices a change in %s, and repeats no result that it can compare", async (_, wrap, expected) => {
     const commands = { set: (state: object, fields: object) => void Object.assign(state, fields) };
@@ -165,6 +166,15 @@ describe("limits.timers", () => {
     limits: { timers: 10 },
     commands: {
       ring() {},
+      fill(): number {
+        for (let count = 0; count < 20; count += 1)
+          try {
+            this.after(60_000, "ring");
+          } catch {
+            return count;
+          }
+        return 20;
+      },
       replace(state, count: number, cancelsFirst: boolean): void {
         const cancel = (): unknown => state.ids.map((id) => this.cancelTimer(id));
         if (cancelsFirst) cancel();
@@ -182,6 +192,11 @@ describe("limits.timers", () => {
     for (const count of [11, Number.POSITIVE_INFINITY])
       await expect(machine.client.replace(count, cancelsFirst)).rejects.toMatchObject({ code: "overloaded" });
     expect(machine.timers()).toHaveLength(10);
+  });
+
+  test("gives a command an error that it can catch", async () => {
+    const machine = createTestMachine(definition);
+    expect([await machine.client.fill(), machine.timers().length]).toEqual([10, 10]);
   });
 });
 

@@ -1,7 +1,7 @@
 /** `node.read` on a defined machine cannot change the state, and its result does not change with the state. */
 import { deserialize, serialize } from "node:v8";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { type DefinedMachine, defineMachine, plainCopy } from "../../src/index.js";
+import { type DefinedMachine, defineMachine, plainCopy, Rejection } from "../../src/index.js";
 import { executorOf } from "../../src/runtime/api/executor.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { createTestCluster } from "../../src/testing.js";
@@ -79,9 +79,35 @@ describe.each([
   });
 });
 
-test("a query must not return the machine itself", async () => {
-  const { node } = await start({ count: 0 });
-  await expect(node.read((machine) => machine)).rejects.toThrow("return a part of its state");
+test("the machine shows no state after the query has returned, and applies nothing", async () => {
+  const { node } = await start({ token: Buffer.of(1) });
+  const later = await node.read((machine) => () => machine.state);
+  expect(later).toThrow("was used after the query had returned");
+  await expect(node.read((machine) => machine.apply([]))).rejects.toThrow("a query cannot call apply");
+});
+
+test("a result keeps its shared references and cycles, and an error keeps its details", async () => {
+  const { read, change } = await start({ rows: [{ tags: new Set([1]) }] });
+  const result = await read(({ rows }) => {
+    const cycle = { rows, first: rows[0], self: {} };
+    return Object.assign(cycle, { self: cycle });
+  });
+  expect([result.self === result, result.rows[0] === result.first]).toEqual([true, true]);
+  await change(({ rows }) => rows[0]?.tags.add(2));
+  const rejected = read(({ rows }) => {
+    throw new Rejection("no", rows[0]?.tags);
+  });
+  const { details } = (await rejected.catch((error: unknown) => error)) as Rejection;
+  await change(({ rows }) => rows[0]?.tags.add(3));
+  expect([[...(result.first?.tags ?? [])], [...(details as Set<number>)]]).toEqual([[1], [1, 2]]);
+});
+
+test("an object with many keys can be cloned, and does not change after it was returned", async () => {
+  const { read, change } = await start({ wide: {} as Record<string, number> });
+  await change(({ wide }) => Object.assign(wide, Object.fromEntries(Array.from({ length: 300 }, (_, key) => [`k${key}`, 0]))));
+  const [clone, wide] = await read((state) => [structuredClone(state).wide, state.wide]);
+  await change((state) => Object.assign(state.wide, { k0: 1 }));
+  expect([clone?.["k0"], wide?.["k0"], await read((state) => state.wide["k0"])]).toEqual([0, 0, 1]);
 });
 
 test.each([1, 2, 3])("kept states and snapshots in progress stay as they were, among random changes (seed %i)", async (seed) => {
@@ -103,7 +129,7 @@ test.each([1, 2, 3])("kept states and snapshots in progress stay as they were, a
     const [kind, key] = [random.between(0, 5), random.between(0, 5)];
     step(model, kind, key);
     await client.step(kind, key);
-    if (random.chance(100)) kept.push([keptState(machine), plainCopy(model)]);
+    if (random.chance(100)) kept.push([keptState(machine, random.chance(500)), plainCopy(model)]);
     if (!random.chance(30)) continue;
     const chunks = machine.snapshot();
     kept.push([() => restored(definition, [...chunks]).state, plainCopy(model)]);
@@ -111,10 +137,8 @@ test.each([1, 2, 3])("kept states and snapshots in progress stay as they were, a
   for (const [read, expected] of [...kept, [() => machine.state, model] as const]) expect(plainCopy(read())).toEqual(expected);
 });
 
-function keptState(machine: DefinedMachine<unknown>): () => unknown {
-  const query = () => {
-    const { state } = machine;
-    return () => state;
-  };
-  return executorOf(machine)?.lend?.(query) as () => unknown;
+/** A function hides what it refers to, so it makes the machine keep every container. */
+function keptState(machine: DefinedMachine<unknown>, isHidden: boolean): () => unknown {
+  const result = executorOf(machine)?.lend?.(machine, ({ state }) => (isHidden ? () => state : state));
+  return isHidden ? (result as () => unknown) : () => result;
 }

@@ -55,9 +55,8 @@ test.each(["objects", "bytes", "maps"])("millions of empty %s fail as an argumen
       await outcome(at("first").build(cell, 5000)),
       await outcome(at("first").cells(cell, 5000)),
       await outcome(sheet.client(node, patient).read(() => grid(cell, 5000))),
-      await outcome(node.read(() => grid(cell, 5000), patient)),
     ];`);
-  expect(outcomes).toEqual(["tooLarge", "tooLarge", "CommandError", "CommandError", "CommandError", "CommandError"]);
+  expect(outcomes).toEqual(["tooLarge", "tooLarge", "CommandError", "CommandError", "CommandError"]);
 });
 
 test("values that fit in the heap are served", async () => {
@@ -94,6 +93,11 @@ test("a burst of calls is refused before it fills the heap, and a moderate one i
     };
     return [await burst(4000), await burst(60_000)];`);
   expect(outcomes).toEqual([["groupNotFound"], ["groupNotFound", "overloaded"]]);
+});
+
+test("a burst of calls whose arguments are large only in the heap is served", async () => {
+  const outcomes = await run(`return [...new Set(await times(30, () => outcome(at("first").count(grid("objects", 200)))))];`);
+  expect(outcomes).toEqual([200]);
 });
 
 test("an idle object keeps no buffers beyond its log", async () => {

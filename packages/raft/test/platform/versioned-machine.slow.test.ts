@@ -14,6 +14,7 @@ import {
   type RaftNodeOptions,
   Rejection,
 } from "../../src/index.js";
+import { executorOf } from "../../src/runtime/api/executor.js";
 import type { Ports } from "../../src/runtime/index.js";
 import { classic } from "../machine/local.js";
 
@@ -322,13 +323,13 @@ describe("watch", () => {
     })();
     await eventually(() => seen).toEqual([0]);
     const instances = new Set();
-    await c.read((instance) => void instances.add(instance), LONG_TIMEOUT);
+    await c.read((instance) => void instances.add(executorOf(instance)), LONG_TIMEOUT);
     deaf.add("c");
     let count = 0;
     while (a.status().firstLogIndex < 20) count = await machine.client(a, LONG_TIMEOUT).add(1);
     deaf.clear();
     await eventually(() => seen.at(-1)).toBe(count);
-    expect(await c.read((instance) => instances.has(instance), LONG_TIMEOUT)).toBe(false);
+    expect(await c.read((instance) => instances.has(executorOf(instance)), LONG_TIMEOUT)).toBe(false);
     stop.abort();
     await watching;
   });

@@ -3,6 +3,7 @@
  * that error would not do, because many helpers catch it, and fall back to JSON, which loses Maps and Dates.
  */
 import { types } from "node:util";
+import { unguarded } from "../values/read-only.js";
 import { isObject, kindOf, setOwn } from "../values/values.js";
 import { draftBehind } from "./targets.js";
 
@@ -27,8 +28,9 @@ export function withCloneableDrafts<Result>(call: () => Result): Result {
 }
 
 /** Copies the objects that `structuredClone` looks into. `copies` preserves cycles and shared references. */
-function withoutDrafts(value: unknown, copies: Map<object, object>): unknown {
-  if (!isObject(value)) return value;
+function withoutDrafts(given: unknown, copies: Map<object, object>): unknown {
+  if (!isObject(given)) return given;
+  const value = unguarded(given);
   const known = copies.get(value);
   const copy = known ?? emptyCopyOf(value);
   if (copy === null || known !== undefined) return copy ?? value;

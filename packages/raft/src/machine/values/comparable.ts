@@ -16,6 +16,7 @@ export function comparable(codec: MachineCodec, value: unknown): unknown {
 function comparableLeaf(codec: MachineCodec, leaf: object): unknown {
   const copy = copyDateOrBytes(leaf);
   if (copy !== leaf) return copy;
+  if (ArrayBuffer.isView(leaf)) return [leaf.constructor, new Uint8Array(leaf.buffer, leaf.byteOffset, leaf.byteLength).slice()];
   if (isTemporal(leaf)) return [leaf.constructor, leaf.toJSON()];
   try {
     // A codec that restores a class has encoded all that matters of its instances.

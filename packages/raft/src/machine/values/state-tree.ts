@@ -49,6 +49,8 @@ export class StateTree {
   /** Writable copies that a query does not freeze, so that appending to a journal needs no copy either. */
   readonly #longArrays = new Set<object>();
   #mustKeepArrays = false;
+  /** The containers that must not change in place any more. */
+  #kept: WeakSet<object> | null = null;
   /** After `keepAll`, the maps, sets and guarded objects that have been copied since. Only those may change in place. */
   #copiedSinceKept: WeakSet<object> | null = null;
   /** The keys of the root under which a `WRITABLE` value has ever been stored. It has `ANY_KEY` instead if they are data. */
@@ -80,7 +82,13 @@ export class StateTree {
     this.#mustKeepArrays = true;
   }
 
-  /** Keeps all later changes from reaching the containers that a query has seen. Each is copied before it first changes. */
+  /** Keeps all later changes from reaching a map, set or guarded object. It is copied before it first changes. */
+  keep(container: object): void {
+    this.#kept ??= new WeakSet();
+    this.#kept.add(container);
+  }
+
+  /** Like `keep`, for every container. */
   keepAll(): void {
     this.#freezeAll();
     this.#copiedSinceKept = new WeakSet();
@@ -207,7 +215,8 @@ export class StateTree {
     const kind = kindOfContainer(target);
     if (kind === "object" && (target instanceof Date || target instanceof Uint8Array)) throw new DecodeError(NO_CONTAINER);
     const isCollection = kind === "map" || kind === "set";
-    const isKept = (isCollection || target !== stored) && this.#copiedSinceKept?.has(stored) === false;
+    const isKept =
+      (isCollection || target !== stored) && (this.#kept?.has(stored) === true || this.#copiedSinceKept?.has(stored) === false);
     if (isCollection ? isKept : isKept || !Object.isExtensible(target)) {
       if (isCollection) target = copyOfCollection(target as Map<unknown, unknown> | Set<unknown>);
       else target = kind === "array" ? Array.from(target as unknown[]) : shallowCopy(target);

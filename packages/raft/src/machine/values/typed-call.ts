@@ -6,6 +6,8 @@ import { writeJson } from "./json-writer.js";
 import { commandOf, encodeCommand, encodeResult, withoutOmitted } from "./messages.js";
 import type { SizeMeter } from "./size-meter.js";
 
+/** A larger call is encoded at once, because its bytes take less space than its copy, and none in the heap. */
+const MAX_UNENCODED_BYTES = 64 * 1024;
 const NO_RESULT = encodeResult(defaultCodec, undefined);
 const argumentsPath = (): string => "arguments";
 const resultPath = (): string => "";
@@ -23,8 +25,11 @@ export function prepareCall(codec: MachineCodec, name: string, args: readonly un
   if (codec !== defaultCodec) return encodeCommand(codec, name, args, meter);
   const copier = new Copier(argumentsPath, meter);
   const copies = withoutOmitted(args).map((each) => copier.copy(each, 1));
-  // The copies wait in the heap, so `maxPendingBytes` must bound them too.
-  if (copier.isPreserved) return new Call(name, copies, 4 + name.length + Math.max(meter.used, meter.heapBytes >>> 1));
+  if (copier.isPreserved) {
+    // The copies wait in the heap, so `maxPendingBytes` must bound them too.
+    const call = new Call(name, copies, 4 + name.length + Math.max(meter.used, meter.heapBytes >>> 1));
+    return call.length <= MAX_UNENCODED_BYTES ? call : call.encode();
+  }
   meter.beforeRoundTrip();
   return encodeCommand(codec, name, copies);
 }

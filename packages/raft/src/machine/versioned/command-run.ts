@@ -48,6 +48,11 @@ interface Work {
   readonly call: TypedCall | null;
 }
 
+interface Attempt {
+  readonly outcome: Outcome<unknown>;
+  readonly scope: Scope;
+}
+
 /** A command that has succeeded or was rejected. Nothing refers to its drafts any more. */
 export interface Ran {
   /** Starts the message of a failure. */
@@ -126,7 +131,7 @@ export class CommandRunner {
   }
 
   /** With `fills`, the state first gets the keys of `initial` that it lacks. */
-  #attempt(work: Work, before: readonly Step[], fills = false): { readonly outcome: Outcome<unknown>; readonly scope: Scope } {
+  #attempt(work: Work, before: readonly Step[], fills = false, refusesEarly = false): Attempt {
     const { definition, tree } = this.#applied;
     const { pending, staged } = this.#pipeline;
     const stopwatch = this.stopwatch;
@@ -142,20 +147,32 @@ export class CommandRunner {
     let scope!: Scope;
     const outcome = callWithDrafts(tree.draftBase, options, (state) => {
       if (fills) definition.initialKeys.fill(state);
-      scope = staged.scope(before);
+      scope = staged.scope(before, refusesEarly);
       return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch, this.#newMeter());
     });
     return { outcome, scope };
   }
 
+  /**
+   * A call that leaves too many timers or events behind is repeated, so that it gets the error where it can catch it. Otherwise, a
+   * recurring timer that tolerates a full backlog could never fire again.
+   */
+  #attemptWithinLimits(work: Work, before: readonly Step[]): Attempt {
+    const first = this.#attempt(work, before);
+    if (!first.outcome.ok || first.scope.excess === null || this.stopwatch.overrun !== null || isPromise(first.outcome.result))
+      return first;
+    first.outcome.drafts.close(AFTER_ITS_CALL);
+    return this.#attempt(work, before, false, true);
+  }
+
   #call(work: Work, before: readonly Step[]): Ran | Failure {
     const { definition } = this.#applied;
     const stopwatch = this.stopwatch;
-    const { outcome, scope } = this.#attempt(work, before);
+    const { outcome, scope } = this.#attemptWithinLimits(work, before);
     const failed = (reason: string): Failure => failureOf(work, reason);
     try {
       if (stopwatch.overrun !== null) return { ...failed(describeOverrun(stopwatch.overrun)), hasOverrun: true };
-      if (outcome.ok) return this.#succeeded(work, outcome.result, outcome.drafts, scope);
+      if (outcome.ok) return this.#succeeded(work, outcome.result, outcome.drafts, scope.steps);
       const { error } = outcome;
       if (error instanceof BacklogFull || error instanceof TooLarge) throw error;
       if (!(error instanceof Rejection)) return failed(`${describeFailure(error)}${this.#hint()}`);
@@ -181,10 +198,8 @@ export class CommandRunner {
     return new SizeMeter(this.#applied.definition.codec, Math.max(2 * this.#context.maxEntryBytes, MIN_METERED_BYTES));
   }
 
-  #succeeded(work: Work, result: unknown, drafts: DraftScope, scope: Scope): Ran {
+  #succeeded(work: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Ran {
     if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
-    scope.checkLimits();
-    const { steps } = scope;
     const changes = drafts.changes();
     drafts.checkPlaced();
     addUncopied(this.#newMeter(), changes);

@@ -280,7 +280,8 @@ export class Leader implements MachineLeader {
     };
     const onCopied = yield* budget.plan(tree, "writable");
     const migrated = yield* runMigration(definition, tree, { migrate, onCopied, version });
-    scope.checkLimits();
+    const { excess } = scope;
+    if (excess !== null) throw excess;
     return { ...migrated, steps: scope.steps };
   }
 

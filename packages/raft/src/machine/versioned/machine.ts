@@ -48,8 +48,9 @@ import {
 } from "./entries.js";
 import { KeyTable } from "./key-table.js";
 import { Leader } from "./leader.js";
+import { lendState, lentMachine } from "./lending.js";
 import { writableCopy } from "./migration.js";
-import { type Finish, lendState, runQuery } from "./query.js";
+import { type Finish, runQuery } from "./query.js";
 import { type Header, IncomingState, isVersionedSnapshot, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 import type { DefinedMachine } from "./types.js";
 
@@ -236,13 +237,15 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     return this.#refuseRead();
   }
 
-  lend<Result>(query: () => Result): Result {
+  lend<Machine extends object, Result>(machine: Machine, query: (machine: Machine) => Result): Result {
     return lendState(this.codec, this.tree, (draft) => {
       const outer = this.#lentDraft;
+      let isOver = false;
       this.#lentDraft = draft;
       try {
-        return query();
+        return query(lentMachine(machine, () => isOver));
       } finally {
+        isOver = true;
         this.#lentDraft = outer;
       }
     });

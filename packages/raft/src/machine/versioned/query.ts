@@ -2,10 +2,8 @@
  * Runs a query on a versioned machine's read-only state.
  *
  * A query starts on drafts, which refuse every write. A long scan of drafts would exceed the time limit, so a long query goes on with
- * copies of the records (drafts/record-copies.ts). `node.read` is meant for scans, and gets the parts of the state that protect
- * themselves as they are.
+ * copies of the records (drafts/record-copies.ts).
  */
-import { EXECUTOR } from "../../runtime/api/executor.js";
 import { describeOverrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import { ArrayDraft } from "../drafts/array-draft.js";
 import { AFTER_ITS_CALL, callWithDrafts, hasMessage } from "../drafts/call.js";
@@ -13,12 +11,12 @@ import { copyOut } from "../drafts/plain-copy.js";
 import { READ_ONLY_RECORD } from "../drafts/scope.js";
 import type { MachineCodec } from "../values/codec.js";
 import { HeapMeter, withinHeap } from "../values/heap-meter.js";
-import { copyDateOrBytes, isTemporal } from "../values/leaves.js";
+import { copyDateOrBytes } from "../values/leaves.js";
 import type { StateTree } from "../values/state-tree.js";
 import { isPromise, type Meter } from "../values/values.js";
 
 /** This many accesses to drafts take a few milliseconds. */
-const PROXIED_READS = 20_000;
+export const PROXIED_READS = 20_000;
 /** How V8 and JavaScriptCore refuse a write to a frozen record. */
 const REFUSED_WRITE = /read.?only property|not extensible|(Cannot|Unable to) delete property/;
 
@@ -63,37 +61,4 @@ export function runQuery<Result>(
       draft instanceof ArrayDraft && draft.mayChangeInPlace && tree.revision !== revision;
     outcome.drafts.close(AFTER_ITS_CALL, (draft) => hasInstances || !isOutdated(draft));
   }
-}
-
-/** Runs the query of `node.read`. If the state has bytes or class instances, the query needs a draft, which copies those. */
-export function lendState<Result>(codec: MachineCodec, tree: StateTree, query: (draft: object | null) => Result): Result {
-  if (tree.isProtected) return copyOfLent(tree, query(null));
-  const isLent = (key: unknown): boolean => tree.isProtectedAt(key);
-  const outcome = callWithDrafts(tree.queryBase, { codec, purpose: "query", proxiedReads: PROXIED_READS, isLent }, query);
-  try {
-    if (!outcome.ok) throw outcome.error;
-    return copyOfLent(tree, outcome.result);
-  } finally {
-    outcome.drafts.close(AFTER_ITS_CALL, () => true);
-  }
-}
-
-/** What cannot be copied, such as an iterator, a function or a class instance, may refer to any container, so all of them are kept. */
-function copyOfLent<Result>(tree: StateTree, result: Result): Result {
-  let hasReferences = false;
-  const ownLeaf = (leaf: object): object => {
-    if (EXECUTOR in leaf)
-      throw new TypeError("the query returned the machine, whose state keeps changing: return a part of its state");
-    const copy = copyDateOrBytes(leaf);
-    hasReferences ||= copy === leaf && !isTemporal(leaf);
-    return copy;
-  };
-  const meter = new HeapMeter();
-  const add = (value: unknown): void => {
-    hasReferences ||= typeof value === "function";
-    meter.add(value);
-  };
-  const copy = withinHeap(() => copyOut(result, "the query's result", ownLeaf, { add }));
-  if (hasReferences) tree.keepAll();
-  return copy;
 }

@@ -7,6 +7,8 @@ import type { CommandScope } from "./definition.js";
 import type { BacklogName, Step } from "./entries.js";
 
 const MAX_BACKLOG_BYTES = 256 * 1024 * 1024;
+/** How many more items than it has ended a call may add before the limit is checked. */
+const MAX_TRANSIENT_ITEMS = 100_000;
 const BACKLOGS: readonly BacklogName[] = ["timers", "events"];
 
 /** A command would exceed the limit on timers or events. */
@@ -116,9 +118,9 @@ export class StagedBacklog {
       for (const item of items) if (!ended.has(item.id)) yield item;
   }
 
-  /** Collects the steps of one command, after those in `before`. */
-  scope(before: readonly Step[]): Scope {
-    return new Scope(this, before);
+  /** Collects the steps of one command, after those in `before`. With `refusesEarly`, the first item beyond a limit is refused. */
+  scope(before: readonly Step[], refusesEarly = false): Scope {
+    return new Scope(this, before, refusesEarly);
   }
 }
 
@@ -136,10 +138,12 @@ export class Scope implements CommandScope {
   readonly steps: Step[] = [];
   hasReadVersion = false;
   readonly #staged: StagedBacklog;
+  readonly #refusesEarly: boolean;
   /** Created on first use, because most commands have neither timers nor events. */
   #own: Partial<Record<BacklogName, Own>> | null = null;
 
-  constructor(staged: StagedBacklog, before: readonly Step[]) {
+  constructor(staged: StagedBacklog, before: readonly Step[], refusesEarly: boolean) {
+    this.#refusesEarly = refusesEarly;
     this.#staged = staged;
     for (const step of before) if (step.kind === "remove") this.remove(step.backlog, step.id);
   }
@@ -160,31 +164,37 @@ export class Scope implements CommandScope {
   }
 
   add(backlog: BacklogName, delayMs: number, message: Uint8Array): number {
-    const staged = this.#staged;
     const own = this.#ownOf(backlog);
-    own.bytes += message.length;
-    const id = staged.nextId(backlog) + own.added.push(message.length) - 1;
+    const [count, bytes] = [own.added.length - own.ended.size + 1, own.bytes + message.length];
+    // The call may still end other items, so normally only an endless loop is stopped here.
+    const mayFit = !this.#refusesEarly && count <= MAX_TRANSIENT_ITEMS && bytes <= MAX_BACKLOG_BYTES;
+    const excess = mayFit ? null : this.#excess(backlog, count, bytes);
+    if (excess !== null) throw excess;
+    own.bytes = bytes;
     this.steps.push({ kind: "add", backlog, at: Math.max(0, Math.ceil(Date.now() + delayMs)), message });
-    // The call may still end all earlier items, so this only stops an endless loop.
-    this.#check(backlog, 0, 0);
-    return id;
+    return this.#staged.nextId(backlog) + own.added.push(message.length) - 1;
   }
 
-  /** Throws BacklogFull if the call leaves too many items behind. The order in which it has added and ended them does not matter. */
-  checkLimits(): void {
-    if (this.#own === null) return;
-    for (const backlog of BACKLOGS) this.#check(backlog, this.#staged.count(backlog), this.#staged.bytes(backlog));
+  /** The error if the call leaves too many items behind. The order in which it has added and ended them does not matter. */
+  get excess(): BacklogFull | null {
+    if (this.#own === null) return null;
+    for (const backlog of BACKLOGS) {
+      const own = this.#own[backlog];
+      const excess = own === undefined ? null : this.#excess(backlog, own.added.length - own.ended.size, own.bytes);
+      if (excess !== null) return excess;
+    }
+    return null;
   }
 
-  /** A call may always replace the items that it ends. Otherwise, recurring timers that exceed a lowered limit could never fire again. */
-  #check(backlog: BacklogName, earlierCount: number, earlierBytes: number): void {
-    const { added, ended, bytes } = this.#ownOf(backlog);
-    const growth = added.length - ended.size;
-    const limit = this.#staged.applied.definition.versioning.limits[backlog];
-    if (growth > 0 && earlierCount + growth > limit)
-      throw new BacklogFull(`more than ${limit} ${backlog} would be pending (limits.${backlog}): try again later`);
-    if (bytes > 0 && earlierBytes + bytes > MAX_BACKLOG_BYTES)
-      throw new BacklogFull(`the pending ${backlog} would take more than 256 MiB: try again later`);
+  /** A call may always replace the items that it ends. Otherwise, recurring timers that reach a limit could never fire again. */
+  #excess(backlog: BacklogName, moreItems: number, moreBytes: number): BacklogFull | null {
+    const staged = this.#staged;
+    const limit = staged.applied.definition.versioning.limits[backlog];
+    if (moreItems > 0 && staged.count(backlog) + moreItems > limit)
+      return new BacklogFull(`more than ${limit} ${backlog} would be pending (limits.${backlog}): try again later`);
+    if (moreBytes > 0 && staged.bytes(backlog) + moreBytes > MAX_BACKLOG_BYTES)
+      return new BacklogFull(`the pending ${backlog} would take more than 256 MiB: try again later`);
+    return null;
   }
 
   remove(backlog: BacklogName, id: number): boolean {

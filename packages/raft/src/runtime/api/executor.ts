@@ -77,7 +77,7 @@ export interface Executor {
   /** The number of slots in an entry's result (slots.ts), or 0 if it has a single result. It must not refer to the state. */
   readonly slotsIn: (data: Uint8Array) => number;
   /** Runs a program's query of `node.read`, so that it cannot change the state, and its result does not change with the state. */
-  lend?<Result>(query: () => Result): Result;
+  lend?<Machine extends object, Result>(machine: Machine, query: (machine: Machine) => Result): Result;
   status(): Omit<MachineStatus, "waitingFor">;
   /** Compares the state with that of another instance from the same factory. */
   hasStateOf?(other: StateMachine): boolean;

@@ -119,7 +119,7 @@ export type Consistency = "linearizable" | "lease" | "stale" | { readonly atLeas
 export interface ReadOptions {
   /** @internal Stops the query at a time limit, which is the node's default if `ms` is undefined. */
   readonly timeLimit?: { readonly ms: number | undefined; name(): string };
-  /** @internal Marks a query of the library, whose result needs no copy. A query with a time limit is one too. */
+  /** @internal Marks a query of the library, which gets the machine itself. A query with a time limit is one too. */
   readonly isInternal?: true;
   readonly consistency?: Consistency;
   /** At most 86,400,000 (one day), default 5,000. */
@@ -470,7 +470,7 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
   openSession(options?: OpenSessionOptions): Promise<Session>;
   /**
    * Calls `query` with the state machine once the requested consistency level is satisfied. `query` must not modify the state.
-   * With a machine from `defineMachine`, it cannot, and its result is a copy.
+   * With a machine from `defineMachine`, it cannot, and later commands do not change its result.
    *
    * ```ts
    * const value = await node.read((counter) => counter.value);

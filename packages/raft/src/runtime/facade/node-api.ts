@@ -195,7 +195,7 @@ function read<Machine extends StateMachine, T>(
 function lending<Machine extends StateMachine, T>(query: Query<Machine, T>): Query<Machine, T> {
   return (machine, stopwatch) => {
     const executor = executorOf(machine);
-    return executor?.lend === undefined ? query(machine, stopwatch) : executor.lend(() => query(machine, stopwatch));
+    return executor?.lend === undefined ? query(machine, stopwatch) : executor.lend(machine, (lent) => query(lent, stopwatch));
   };
 }
 

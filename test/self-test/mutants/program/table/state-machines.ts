@@ -13,8 +13,8 @@ export const STATE_MACHINES: readonly Mutant[] = [
     {
       id: "PD09",
       title: "a draft of the state still accepts writes after its command has returned",
-      find: "outcome.drafts.close(AFTER_ITS_CALL);",
-      replace: "void AFTER_ITS_CALL;",
+      find: "finally { outcome.drafts.close(AFTER_ITS_CALL);",
+      replace: "finally { void AFTER_ITS_CALL;",
       caughtBy: { file: "machine/plain-data" },
     },
     {
