@@ -58,6 +58,7 @@ describe("replaced TLS files", () => {
   test.each([
     ["commented out", (pem: string) => pem.replaceAll(/^(?=.)/gm, "# ")],
     ["commented out in its first line", (pem: string) => `#${pem}`],
+    ["inside a multi-line comment", (pem: string) => `/*\n${pem}*/\n`],
     ["truncated", (pem: string) => `${pem.slice(0, 200)}\n`],
   ])("withdraw a CA that is %s, with a warning", async (_, spoil) => {
     const other = folder.authority("other");

@@ -42,6 +42,8 @@ const SPELLINGS: readonly (readonly [string, (text: string) => string | Uint8Arr
     "## Our CAs\n\nFirst\n=====",
     '# Label: "FRONT-END CA"',
     "# ----- BEGIN staff -----",
+    "/* staff */\n<!--\nsince May\n-->",
+    "# from certs/*/ca.crt",
     "Bag Attributes\n    localKeyID: 01",
   ].map(
     (heading) =>
@@ -54,6 +56,8 @@ test.each<readonly [string, (block: string) => string]>([
     [`${mark} before its first line`, (block: string) => mark + block] as const,
     [`${mark} before every line`, (block: string) => block.replaceAll(/^(?=.)/gm, mark)] as const,
   ]),
+  ["/* and */ on lines of their own", (block) => `/* retired\n${block}*/\n`],
+  ["<!-- and --> on lines of their own", (block) => `<!--\n${block}-->\n`],
   ["# before its data", (block) => block.replaceAll(/^(?=\w)/gm, "#")],
   ["a comment that ends in a Unicode line separator", (block) => `# retired\u2028${block}`],
   ["# before two blocks on one line", (block) => `# ${(block + block).replaceAll("\n", "")}\n`],

@@ -17,6 +17,8 @@ const BLOCK =
 /** Only an encrypted key in OpenSSL's traditional format has headers. */
 const BODY = /^(?:\s*Proc-Type: 4,ENCRYPTED\s+DEK-Info: \S+)?[\sA-Za-z\d+/=]*$/;
 const BOUNDARY = /\p{Pd}{2}(?:BEGIN|END) /u;
+/** Only a closed comment counts, because a line of text between blocks may contain an opening mark for another reason. */
+const MULTILINE_COMMENT = /(?<!\S)(?:\/\*.*?\*\/|<!--.*?-->)/gs;
 /** Files often combine certificates with these blocks, which neither grant nor revoke trust. */
 const KEY_MATERIAL = / (?:KEY|PARAMETERS|REQUEST)$/;
 
@@ -39,7 +41,7 @@ export function certificatesIn(text: string): readonly X509Certificate[] {
 
 /** Skips whatever `certificatesIn` would refuse. A running node cannot refuse its CA file without trusting the previous CAs. */
 export function validCertificatesIn(text: string): readonly X509Certificate[] {
-  return [...text.matchAll(BLOCK)].flatMap(([, label = "", body = ""]) => {
+  return [...withCommentsMarked(text).matchAll(BLOCK)].flatMap(([, label = "", body = ""]) => {
     try {
       return BODY.test(body) ? [certificateOf({ label, body })] : [];
     } catch {
@@ -77,7 +79,7 @@ function blocksIn(text: string, converter: string): readonly Block[] {
   if (text.includes("\0"))
     throw new Error(`contains UTF-16 or binary data: save it as UTF-8, or convert it to PEM with ${converter}`);
   const blocks: Block[] = [];
-  const rest = text.replace(BLOCK, (block, label: string, body: string) => {
+  const rest = withCommentsMarked(text).replace(BLOCK, (block, label: string, body: string) => {
     if (!BODY.test(body)) return block;
     blocks.push({ label, body });
     return block.replaceAll(/.+/g, " ");
@@ -87,6 +89,11 @@ function blocksIn(text: string, converter: string): readonly Block[] {
   throw new Error(
     `has an invalid PEM block at line ${line}, such as one that is truncated, quoted, escaped or commented out: delete the block, or write it with only base64 between a "-----BEGIN" line and an "-----END" line`,
   );
+}
+
+/** Makes a block inside a multi-line comment invalid, like one whose first line is commented out. */
+function withCommentsMarked(text: string): string {
+  return text.replaceAll(MULTILINE_COMMENT, (comment) => comment.replaceAll("-----BEGIN ", "#$&"));
 }
 
 function normalized({ label, body }: Block): string {
