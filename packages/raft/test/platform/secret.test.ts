@@ -39,6 +39,7 @@ describe("peers", () => {
     ["the second step of a rotation", `${OLD},${NEW}`, `${NEW}\n${OLD}`],
     ["a passphrase in a list, and on a line of its own", [PHRASE, OLD], `${PHRASE}\n`],
     ["a passphrase after a comma", `${OLD}, ${PHRASE}`, [PHRASE, OLD]],
+    ["a passphrase with punctuation", `C# ${PHRASE}; -- ${PHRASE}`, `C# ${PHRASE}; -- ${PHRASE}\n`],
     ["random keys that start like comments", `//${OLD}\n#${NEW}`, [`#${NEW}`, `//${OLD}`]],
     ["the third step of a rotation", [NEW, OLD], NEW],
   ])("connect with %s", async (_, first, second) => {
@@ -152,6 +153,12 @@ describe("the option", () => {
     [{ secret: `// the peer secret of this environment\n${OLD}\n` }, "secret contains a comment"],
     [{ secret: "# the peer secret of this environment\n" }, "secret contains a comment"],
     [{ secret: `${OLD} # since May` }, "secret contains a comment"],
+    [{ secret: "/* the peer secret of this environment */" }, "secret contains a comment"],
+    [{ secret: `<!--${OLD}-->\n${NEW}` }, "secret contains a comment"],
+    ...[" /*", " <!--", " --", "#", "//", ";"].map((mark): [object, string] => [
+      { secret: `${OLD}${mark} since May, the peer secret of this environment` },
+      "secret contains a comment",
+    ]),
     [{ secret: "hunter2 // replace this with a random secret" }, "secret contains a comment"],
     [{ secret: `The peer secret of this environment\r${OLD}` }, "secret has several lines"],
     [{ secret: [NEW, `${PHRASE}\n${OLD}`] }, "secret has several lines"],

@@ -7,6 +7,14 @@ const MAX_SECRETS = 8;
 const GENERATE_HINT = "generate one with: openssl rand -hex 32";
 /** Removing text changes which keys a member uses, so it could disconnect the member from its peers. */
 const ROTATE_HINT = "If a running cluster already uses this value, rotate its secret first (docs/guides/security.md)";
+/** A mark alone is no evidence of a comment, because a random key can contain one, and so can a passphrase. */
+const COMMENTS = [
+  /\s(?:#|\/\/|;|\/\*|<!--)/,
+  /^(?:#|\/\/|;|\/\*|<!--).*\s/,
+  /^(?:\/\*.*\*\/|<!--.*-->)$/,
+  // These marks count only after a whole key in hex or base64.
+  /^[\w+/=-]{32,}(?:#|\/\/|;|\s+--)\s/,
+];
 
 /**
  * The pre-shared key for a server's `peerAutoTls`. It is public, so it proves nothing about a peer, exactly like a self-signed
@@ -57,10 +65,10 @@ function secretsIn(text: string): readonly string[] {
 function objectionToText(text: string): string | null {
   if (text.includes("-----BEGIN ")) return `contains PEM data, but must be a random string: ${GENERATE_HINT}`;
   const secrets = secretsIn(text);
-  if (secrets.some((secret) => /\s(?:#|\/\/|;)|^(?:#|\/\/|;).*\s/.test(secret)))
+  if (secrets.some((secret) => COMMENTS.some((form) => form.test(secret))))
     return "contains a comment, which would count as a secret or as part of one: remove the comment";
   // A line without a letter or digit is a separator, such as a row of dashes.
   if (/[\r\n]/.test(text.trim()) && secrets.some((secret) => /\s|^[^\p{L}\p{N}]+$/u.test(secret)))
-    return "has several lines, and one of them contains whitespace or only punctuation, as a heading does: every line counts as a secret, so remove that line";
+    return "has several lines, and one of them contains whitespace or only punctuation, as a heading does: every line counts as a secret, so remove that line or, if it is a passphrase, separate the secrets with commas on one line";
   return null;
 }
