@@ -40,7 +40,8 @@ describe("peers", () => {
     ["a passphrase in a list, and on a line of its own", [PHRASE, OLD], `${PHRASE}\n`],
     ["a passphrase after a comma", `${OLD}, ${PHRASE}`, [PHRASE, OLD]],
     ["a passphrase with punctuation", `C# ${PHRASE}; -- ${PHRASE}`, `C# ${PHRASE}; -- ${PHRASE}\n`],
-    ["random keys that start like comments", `//${OLD}\n#${NEW}`, [`#${NEW}`, `//${OLD}`]],
+    ["random keys that start like comments", `//${OLD},#${NEW}`, [`#${NEW}`, `//${OLD}`]],
+    ["base64 that starts with slashes", `//${"A".repeat(41)}=\n${NEW}`, [NEW, `//${"A".repeat(41)}=`]],
     ["the third step of a rotation", [NEW, OLD], NEW],
   ])("connect with %s", async (_, first, second) => {
     const [a, b] = [await endpoint("a", { secret: first }), await endpoint("b", { secret: second })];
@@ -155,6 +156,10 @@ describe("the option", () => {
     [{ secret: `${OLD} # since May` }, "secret contains a comment"],
     [{ secret: "/* the peer secret of this environment */" }, "secret contains a comment"],
     [{ secret: `<!--${OLD}-->\n${NEW}` }, "secret contains a comment"],
+    ...["#", "//", ";"].map((mark): [object, string] => [
+      { secret: `${NEW}\n${mark}${"0f".repeat(32)}` },
+      "has been commented out",
+    ]),
     ...[" /*", " <!--", " --", "#", "//", ";"].map((mark): [object, string] => [
       { secret: `${OLD}${mark} since May, the peer secret of this environment` },
       "secret contains a comment",

@@ -67,8 +67,12 @@ function objectionToText(text: string): string | null {
   const secrets = secretsIn(text);
   if (secrets.some((secret) => COMMENTS.some((form) => form.test(secret))))
     return "contains a comment, which would count as a secret or as part of one: remove the comment";
+  if (!/[\r\n]/.test(text.trim())) return null;
+  // Base64 can start with two slashes, but then its length is still a multiple of four.
+  if (secrets.some((secret) => /^[#;]/.test(secret) || (secret.startsWith("//") && secret.length % 4 !== 0)))
+    return "contains a comment, which would keep a secret valid that has been commented out: remove that line or, if it is a secret, separate the secrets with commas on one line";
   // A line without a letter or digit is a separator, such as a row of dashes.
-  if (/[\r\n]/.test(text.trim()) && secrets.some((secret) => /\s|^[^\p{L}\p{N}]+$/u.test(secret)))
+  if (secrets.some((secret) => /\s|^[^\p{L}\p{N}]+$/u.test(secret)))
     return "has several lines, and one of them contains whitespace or only punctuation, as a heading does: every line counts as a secret, so remove that line or, if it is a passphrase, separate the secrets with commas on one line";
   return null;
 }
