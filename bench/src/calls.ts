@@ -1,19 +1,17 @@
 /**
  * `npm run bench -- calls`: the JavaScript function calls that one put costs on three servers. A lightly loaded server runs mostly
- * unoptimized code, so this count determines its CPU time. Unlike a timing, it varies by only a few percent between machines.
+ * unoptimized code, so this count determines its CPU time. Unlike a timing, it is steady enough to reveal a regression of a few percent.
  */
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { until } from "@quorate/test-support";
+import { LAST_RELEASE, until } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
+import { type Build, thisBuild, withBuild } from "./against/checkout.js";
 import type { Counts } from "./calls/counter.js";
 import { BenchFailure } from "./failure.js";
 import { openServers } from "./grpc/servers.js";
 import { runBench } from "./one-table.js";
-
-/** Lower it whenever the count falls, to about 7% above the count. */
-const MAX_CALLS_PER_PUT = 5400;
 
 const ROUNDS = 5;
 const PUTS_PER_ROUND = 150;
@@ -27,7 +25,7 @@ const BASELINE_PUTS = 12;
 const BASELINE_PAUSE_MS = 80;
 const SETTLE_MS = 1000;
 const VALUE = "v".repeat(256);
-const SHOWN_FUNCTIONS = 25;
+const SHOWN_FUNCTIONS = 15;
 
 /** Each server's counts since the previous call. */
 function takeCounts(pids: readonly number[], directory: string): Promise<Counts[]> {
@@ -68,9 +66,11 @@ function totalOf(calls: ReadonlyMap<string, number>): number {
   return Math.round([...calls.values()].reduce((sum, count) => sum + count, 0));
 }
 
-async function measureRounds(directory: string): Promise<Map<string, number>[]> {
+/** Starts three servers of a build. Each call of `measure` runs one round. */
+async function startServers({ program }: Build, directory: string) {
+  mkdirSync(directory);
   const counter = new URL(`./calls/counter.js?directory=${encodeURIComponent(directory)}`, import.meta.url);
-  const cluster = await openServers("quorate", directory, { execArgv: ["--import", counter.href] });
+  const cluster = await openServers("quorate", directory, { program, execArgv: ["--import", counter.href] });
   // The puts go to each member in turn, so the count does not depend on which member leads.
   const clients = cluster.ports.map((port) => new Etcd3({ hosts: `127.0.0.1:${port}` }));
   let keys = 0;
@@ -80,42 +80,58 @@ async function measureRounds(directory: string): Promise<Map<string, number>[]> 
       await pause(pauseMs);
     }
   };
-  try {
-    const { pids } = await cluster.leader();
-    // Connecting, and the servers' startup tasks, are not counted.
-    await write(30, 0);
-    await pause(SETTLE_MS);
-    await takeCounts(pids, directory);
-    const rounds: Map<string, number>[] = [];
-    while (rounds.length < ROUNDS) {
+  return {
+    async measure(): Promise<Map<string, number>> {
+      const { pids } = await cluster.leader();
+      // Connecting, waking up and the servers' startup tasks are not counted.
+      await write(30, 0);
+      await pause(SETTLE_MS);
+      await takeCounts(pids, directory);
       await write(PUTS_PER_ROUND, PAUSE_MS);
       const loaded = await takeCounts(pids, directory);
       await write(BASELINE_PUTS, BASELINE_PAUSE_MS);
-      rounds.push(callsPerPut(loaded, await takeCounts(pids, directory)));
-    }
-    return rounds;
-  } finally {
-    for (const client of clients) client.close();
-    await cluster.close();
+      return callsPerPut(loaded, await takeCounts(pids, directory));
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      for (const client of clients) client.close();
+      await cluster.close();
+    },
+  };
+}
+
+/** The median ignores a round with an election. */
+function medianOf(rounds: readonly Map<string, number>[]): Map<string, number> {
+  return rounds.toSorted((a, b) => totalOf(a) - totalOf(b))[Math.floor(ROUNDS / 2)] ?? new Map<string, number>();
+}
+
+async function compare(release: Build, directory: string, limit: number): Promise<string[]> {
+  await using ours = await startServers(thisBuild, join(directory, "ours"));
+  await using theirs = await startServers(release, join(directory, "theirs"));
+  const [ourRounds, theirRounds]: [Map<string, number>[], Map<string, number>[]] = [[], []];
+  while (ourRounds.length < ROUNDS) {
+    ourRounds.push(await ours.measure());
+    theirRounds.push(await theirs.measure());
   }
+  const [now, before] = [medianOf(ourRounds), medianOf(theirRounds)];
+  const added = Array.from(now, ([name, calls]) => [name, calls - (before.get(name) ?? 0)] as const).sort(
+    ([, a], [, b]) => b - a,
+  );
+  const percent = 100 * (totalOf(now) / totalOf(before) - 1);
+  const lines = [
+    ...added.slice(0, SHOWN_FUNCTIONS).map(([name, calls]) => `${`+${calls.toFixed(1)}`.padStart(7)} ${name}`),
+    "",
+    `this build: ${totalOf(now)} calls per put on three servers (median of ${ourRounds.map(totalOf).join(", ")})`,
+    `${release.name}: ${totalOf(before)} (median of ${theirRounds.map(totalOf).join(", ")})`,
+    `difference: ${percent.toFixed(1)}%, with a limit of ${limit}%`,
+  ];
+  if (!(percent <= limit)) throw new BenchFailure(`a put makes too many function calls:\n${lines.join("\n")}`);
+  return lines;
 }
 
 await runBench({
   name: "calls",
-  about: "Counts the JavaScript function calls per put on three servers, and fails if they exceed the limit.",
-  numbers: { limit: { meaning: "the maximum number of calls per put", standard: MAX_CALLS_PER_PUT, low: 1, high: 1_000_000 } },
+  about: "Counts the JavaScript function calls per put on three servers, and fails if they exceed those of the last release.",
+  numbers: { limit: { meaning: "the tolerated increase, in percent", standard: 3, low: 0, high: 1000 } },
   printsOnly: true,
-  async measure({ limit }, { directory }) {
-    // The median ignores a round with an election.
-    const rounds = (await measureRounds(directory)).sort((a, b) => totalOf(a) - totalOf(b));
-    const median = rounds[Math.floor(ROUNDS / 2)] ?? new Map<string, number>();
-    const frequent = [...median].sort(([, a], [, b]) => b - a).slice(0, SHOWN_FUNCTIONS);
-    const lines = [
-      ...frequent.map(([name, calls]) => `${calls.toFixed(1).padStart(7)} ${name}`),
-      "",
-      `${totalOf(median)} calls per put on three servers (median of ${rounds.map(totalOf).join(", ")}); the limit is ${limit}`,
-    ];
-    if (totalOf(median) > limit) throw new BenchFailure(`a put makes too many function calls:\n${lines.join("\n")}`);
-    return lines;
-  },
+  measure: ({ limit }, { directory }) => withBuild(LAST_RELEASE, (release) => compare(release, directory, limit)),
 });

@@ -12,5 +12,6 @@ export * from "./namespace.js";
 export * from "./ports.js";
 export * from "./process-cluster.js";
 export * from "./processes.js";
+export * from "./release.js";
 export * from "./sample.js";
 export * from "./waiting.js";

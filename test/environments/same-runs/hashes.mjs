@@ -1,5 +1,5 @@
 // Prints the seed, event hash and event count of several simulated runs: `node hashes.mjs --seeds 20`. The output of one build
-// must be identical on every machine and every version of Node.js.
+// must be identical on every machine.
 import { parseArgs } from "node:util";
 import { drawPlan, registers, World } from "../../../packages/raft/dist/sim/index.js";
 

@@ -1,17 +1,28 @@
-/** A green run of CI or of the release check must mean that its steps ran. */
+/** A green run of any level must mean that its steps ran. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { sampled } from "@quorate/test-support";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { SUITES } from "../runner/suite-table.mjs";
-import { CI, RELEASE } from "./levels.mjs";
-import { countsOf, onRuntime, summarize } from "./results.mjs";
+import { LEVELS } from "./levels.mjs";
+import { countsOf, summarize } from "./results.mjs";
 
-test("the release check runs every suite, and every step of CI or a larger run of it", () => {
-  const withoutOptions = (command: string) =>
-    command.replace(/^nice -n \d+ /, "").replace(/(suite --silent -- \S+|simulate).*/, "$1");
+const [CI = [], RELEASE = [], LONG = []] = [LEVELS.ci, LEVELS.release, LEVELS.long].map(({ stages }) => stages.flat(2));
+const suiteOf = (command: string) => /npm run suite --silent -- (\S+)/.exec(command)?.[1];
+
+test("the release check runs every step of CI, or a larger run of it", () => {
+  const withoutOptions = (command: string) => command.replace(/(suite --silent -- \S+|simulate).*/, "$1");
   expect(RELEASE.map(withoutOptions)).toEqual(expect.arrayContaining(CI.map(withoutOptions)));
-  const named = new Set(RELEASE.flatMap((command) => /npm run suite --silent -- (\S+)/.exec(command)?.[1] ?? []));
+});
+
+test("every suite runs in the release check or in the long checks", () => {
+  const named = new Set([...RELEASE, ...LONG].flatMap((command) => suiteOf(command) ?? []));
   expect([...named, "architecture"].sort()).toEqual(Object.keys(SUITES).sort());
+});
+
+test("the long checks give new seeds to every suite that takes them", () => {
+  const seeded = Object.entries(SUITES).filter(([, suite]) => "files" in suite && "first-seed" in (suite.numbers ?? {}));
+  const steps = seeded.map(([name]) => [name, LONG.find((command) => suiteOf(command) === name)]);
+  expect(steps.filter(([, command]) => !command?.includes('--first-seed "$FIRST_SEED"'))).toEqual([]);
 });
 
 test("the programs and test files of every suite exist", () => {
@@ -21,16 +32,28 @@ test("the programs and test files of every suite exist", () => {
   expect(sources.filter((path) => !existsSync(path) && !existsSync(`${path}.slow.test.ts`))).toEqual([]);
 });
 
-test("GitHub's jobs run every step of CI once, and every shard of the tests", () => {
-  const workflow = readFileSync(".github/workflows/checks.yml", "utf8");
-  const jobs = [...workflow.matchAll(/steps: (--only .*?)(?:, shard: (\S+))? }/g)];
+/** For each command, the shards of the workflow's jobs that run it. */
+function shardsIn(workflow: string, commands: readonly string[]): (readonly [command: string, shards: string[]])[] {
+  const jobs = [
+    ...readFileSync(`.github/workflows/${workflow}.yml`, "utf8").matchAll(/steps: "?(--only .*?)"?(?:, shard: (\S+))? }/g),
+  ];
   const selections = (steps = "") => [...steps.matchAll(/--only ('?)(.+?)\1(?= |$)/g)].map(([, , text = ""]) => text);
   // .ci/run refuses a selection that matches no step.
-  expect(jobs.flatMap(([, steps]) => selections(steps)).filter((text) => !CI.some((step) => step.includes(text)))).toEqual([]);
-  const shardsOf = (command: string) =>
-    jobs.filter(([, steps]) => selections(steps).some((text) => command.includes(text))).map(([, , shard]) => shard ?? "whole");
-  for (const command of CI)
-    expect(shardsOf(command), command).toEqual(command.includes("TEST_SHARD") ? ["1/4", "2/4", "3/4", "4/4"] : ["whole"]);
+  expect(jobs.flatMap(([, steps]) => selections(steps)).filter((text) => !commands.some((step) => step.includes(text)))).toEqual(
+    [],
+  );
+  const jobsOf = (command: string) => jobs.filter(([, steps]) => selections(steps).some((text) => command.includes(text)));
+  return commands.map((command) => [command, jobsOf(command).map(([, , shard]) => shard ?? "whole")]);
+}
+
+test("GitHub's jobs run every step of CI once, and every shard of the tests", () => {
+  for (const [command, shards] of shardsIn("checks", CI))
+    expect(shards, command).toEqual(command.includes("TEST_SHARD") ? ["1/4", "2/4", "3/4", "4/4"] : ["whole"]);
+});
+
+test("the scheduled workflow runs every long check that GitHub's kernel supports", () => {
+  for (const [command, shards] of shardsIn("long", LONG))
+    expect(shards, command).toEqual(suiteOf(command) === "containers" ? [] : ["whole"]);
 });
 
 test("a sample is never empty, and successive turns cover every case", () => {
@@ -100,10 +123,4 @@ test("a skip fails the release check", () => {
   const { report, succeeded } = summarize(RESULTS, { skipsFail: true });
   expect(report).toMatch(/in total\nFAILED, because it was skipped: b\n3 passed, 1 failed$/);
   expect(succeeded).toBe(false);
-});
-
-test("a pass on one version of Node.js does not make up for a skip on another", () => {
-  const command = "bash test/tools/with-node.sh 24 npm test";
-  const other = { command, seconds: 1, output: "", passed: 1, failed: 0, skipped: onRuntime(command, ["a"]), passedTests: [] };
-  expect(summarize([...RESULTS, other], { skipsFail: true }).report).toContain("because it was skipped: a (Node.js 24)");
 });

@@ -27,15 +27,6 @@ export function countsOf(output, succeeded) {
   return { passed, failed: Math.max(failed, Number(!succeeded || ranNothing)), skipped };
 }
 
-/**
- * Adds a step's version of Node.js to the names of its tests, so that a pass on one version does not make up for a skip on another.
- * @param {string} command @param {readonly string[]} names
- */
-export function onRuntime(command, names) {
-  const version = /with-node\.sh (\S+)/.exec(command)?.[1];
-  return version === undefined ? names : names.map((name) => `${name} (Node.js ${version})`);
-}
-
 /** Repeats the end of a failed step's output, which the later steps have buried. @param {StepResult} result */
 function recap({ command, output }) {
   const lines = output.trimEnd().split("\n").slice(-REPEATED_LINES);

@@ -1,21 +1,19 @@
-// Runs the steps of CI or of the release check, and adds up their results. .ci/run calls it once the tools are installed.
+// Runs the steps of one level of checks, and adds up their results. .ci/run calls it once the tools are installed.
 import { execFileSync, spawn } from "node:child_process";
-import { createHash } from "node:crypto";
+import { createHash, randomInt } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { CI_STAGES, RELEASE, RELEASE_STAGES } from "./levels.mjs";
-import { countsOf, onRuntime, summarize } from "./results.mjs";
+import { LEVELS } from "./levels.mjs";
+import { countsOf, summarize } from "./results.mjs";
 
 /** @typedef {import("./results.mjs").StepResult} StepResult */
 
-const USAGE = "Usage: bash .ci/run [--release] [--only <text in the commands to run>]...";
+const USAGE = "Usage: bash .ci/run [--release | --long] [--only <text in the commands to run>]...";
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-/** These limits only catch hangs. */
-const STEP_SECONDS = { ci: 3600, release: 7200 };
 
 /** @param {string} message @returns {never} */
 function refuse(message) {
@@ -25,9 +23,8 @@ function refuse(message) {
 
 function readOptions() {
   try {
-    return parseArgs({
-      options: { release: { type: "boolean", default: false }, only: { type: "string", multiple: true, default: [""] } },
-    }).values;
+    const flag = /** @type {const} */ ({ type: "boolean", default: false });
+    return parseArgs({ options: { release: flag, long: flag, only: { type: "string", multiple: true, default: [""] } } }).values;
   } catch (error) {
     return refuse(error instanceof Error ? error.message : String(error));
   }
@@ -39,20 +36,20 @@ function progressFolder() {
   const git = (...words) => execFileSync("git", words, { cwd: ROOT, encoding: "utf8" }).trimEnd();
   const changes = git("status", "--porcelain");
   if (changes !== "") refuse(`the working tree has uncommitted changes: commit or stash them first\n${changes}`);
-  const folder = join(ROOT, "quorate-findings/release-check", git("rev-parse", "HEAD^{tree}"), process.version);
+  const folder = join(ROOT, `quorate-findings/${name}-check`, git("rev-parse", "HEAD^{tree}"), process.version);
   mkdirSync(folder, { recursive: true });
   return folder;
 }
 
 /** @param {string} command @param {(text: string) => void} print @returns {Promise<StepResult>} */
 async function run(command, print) {
-  const limit = release ? STEP_SECONDS.release : STEP_SECONDS.ci;
+  const limit = level.stepSeconds;
   const record = pathOf(command, temporary);
   writeFileSync(record, "");
   const began = performance.now();
   const child = spawn("timeout", ["--kill-after=20", String(limit), "bash", "-c", `exec 2>&1; ${command}`], {
     cwd: ROOT,
-    env: { ...process.env, PASSED_TESTS: record, TEST_SAMPLE: release ? "0" : "1" },
+    env: { ...process.env, PASSED_TESTS: record, TEST_SAMPLE: name === "ci" ? "1" : "0" },
     stdio: ["ignore", "pipe", "inherit"],
   });
   // `timeout` gives the step a process group of its own, and forwards the signal to all of it.
@@ -69,16 +66,14 @@ async function run(command, print) {
   process.off("exit", stop);
   if (status !== 0) append(status === 124 ? `FAILED: no result after ${limit} s\n` : `FAILED: exit code ${status}\n`);
   const seconds = Math.round((performance.now() - began) / 1000);
-  const { skipped, ...counts } = countsOf(output, status === 0);
-  const passedTests = readFileSync(record, "utf8").split("\n");
-  return {
-    command,
-    seconds,
-    output,
-    ...counts,
-    skipped: onRuntime(command, skipped),
-    passedTests: onRuntime(command, passedTests),
-  };
+  return { command, seconds, output, ...countsOf(output, status === 0), passedTests: readFileSync(record, "utf8").split("\n") };
+}
+
+/** A run draws its seeds once, and keeps them when it resumes. @param {string} folder */
+function firstSeedIn(folder) {
+  const path = join(folder, "first-seed");
+  if (!existsSync(path)) writeFileSync(path, process.env["FIRST_SEED"] ?? String(randomInt(10_000, 100_000_000)));
+  return readFileSync(path, "utf8");
 }
 
 /**
@@ -107,7 +102,7 @@ async function resume(command, folder, print) {
  * @param {readonly StepResult[]} results @param {string} folder
  */
 function forgetIncomplete(results, folder) {
-  const passedTests = new Set(RELEASE.flatMap((each) => recorded(each, folder)?.passedTests ?? []));
+  const passedTests = new Set(allCommands.flatMap((each) => recorded(each, folder)?.passedTests ?? []));
   for (const { command, skipped } of results)
     if (skipped.some((name) => !passedTests.has(name))) rmSync(pathOf(command, folder), { force: true });
 }
@@ -150,25 +145,33 @@ async function runList(steps, isAlone) {
   return results;
 }
 
-const { release, only } = readOptions();
-const stages = release ? RELEASE_STAGES : CI_STAGES;
-const level = stages.flat(2);
+const { release, long, only } = readOptions();
+if (release && long) refuse("--release and --long are separate levels: pass one of them");
+const name = release ? "release" : long ? "long" : "ci";
+const level = LEVELS[name];
+const allCommands = level.stages.flat(2);
 for (const text of only)
-  if (!level.some((command) => command.includes(text)))
-    refuse(`--only is "${text}", but no command in test/tools/ci/levels.mjs contains it`);
-const commands = level.filter((command) => only.some((text) => command.includes(text)));
+  if (!allCommands.some((command) => command.includes(text)))
+    refuse(`--only is "${text}", but no command of this level in test/tools/ci/levels.mjs contains it`);
+const commands = allCommands.filter((command) => only.some((text) => command.includes(text)));
 if (release && process.env["TEST_SHARD"] !== "1/1") refuse("the release check must run all tests: unset TEST_SHARD");
-const progress = release ? progressFolder() : null;
+const progress = name === "ci" ? null : progressFolder();
+if (long && progress !== null) {
+  process.env["FIRST_SEED"] = firstSeedIn(progress);
+  console.log(`FIRST_SEED=${process.env["FIRST_SEED"]}`);
+}
 const temporary = mkdtempSync(join(tmpdir(), "quorate-checks-"));
 process.on("exit", () => rmSync(temporary, { recursive: true, force: true }));
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(130));
 
 const results = [];
-for (const stage of stages) {
+for (const stage of level.stages) {
   const lists = stage.map((steps) => steps.filter((step) => commands.includes(step))).filter((steps) => steps.length > 0);
   results.push(...(await Promise.all(lists.map((steps) => runList(steps, lists.length === 1)))).flat());
 }
 if (progress !== null) forgetIncomplete(results, progress);
-const { report, succeeded } = summarize(results, { skipsFail: release });
-console.log(`\n=== ${commands.length} of ${level.length} steps, after ${Math.round(process.uptime())} s ===\n${report}`);
+const { report, succeeded } = summarize(results, { skipsFail: name !== "ci" });
+// The next run starts anew, on other seeds.
+if (long && progress !== null && succeeded && commands.length === allCommands.length) rmSync(progress, { recursive: true });
+console.log(`\n=== ${commands.length} of ${allCommands.length} steps, after ${Math.round(process.uptime())} s ===\n${report}`);
 process.exitCode = succeeded ? 0 : 1;
