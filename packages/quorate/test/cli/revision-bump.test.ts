@@ -20,15 +20,17 @@ test("each restore of a backup starts at the time in microseconds", () => {
   expect([raised(23, NOW_MS), raised(23, NOW_MS + 1)]).toEqual([NOW_MS * 1000, NOW_MS * 1000 + 1000]);
 });
 
-test("a later restore is ahead of an earlier one, also soon after the backup's own cluster was restored", () => {
-  const from = NOW_MS * 1000 + 23;
-  for (let ms = NOW_MS + 1; ms < NOW_MS + 3_600_000; ms += 60_000)
-    expect(raised(from, ms + 1000) - raised(from, ms)).toBeGreaterThanOrEqual(500_000);
+test("quick restores never get ahead of the clock, so a repeated one is ahead of them all", () => {
+  const second = raised(raised(23, NOW_MS) + 20, NOW_MS + 1);
+  expect(raised(second + 20, NOW_MS + 3)).toBeGreaterThan(raised(second + 20, NOW_MS + 2) + 20);
+  expect(second).toBe((NOW_MS + 1) * 1000);
 });
 
-test("the revision rises by a billion even if the clock is behind", () => {
-  expect(raised(23, 0)).toBe(1e9 + 23);
-  expect(raised(NOW_MS * 1000, NOW_MS)).toBe(NOW_MS * 1000 + 1e9);
+test("data that is ahead of the clock needs an explicit amount", () => {
+  expect(raised(NOW_MS * 1000 - 1, NOW_MS)).toBe(NOW_MS * 1000);
+  expect(() => raised(23, 0)).toThrow(/revision 23, which is ahead of this machine's clock.*--bump-revision/);
+  expect(() => raised(NOW_MS * 1000, NOW_MS)).toThrow(/ahead of this machine's clock/);
+  expect(raised(NOW_MS * 1000, NOW_MS, 1e9)).toBe(NOW_MS * 1000 + 1e9);
 });
 
 test("an explicit amount ignores the clock", () => {
@@ -36,8 +38,8 @@ test("an explicit amount ignores the clock", () => {
 });
 
 test("a revision beyond 2^52 is refused", () => {
-  expect(raised(2 ** 52 - 1e9, NOW_MS)).toBe(2 ** 52);
-  expect(() => raised(2 ** 52 - 1e9 + 1, NOW_MS)).toThrow(/must not exceed/);
+  expect(raised(2 ** 52 - 1e9, NOW_MS, 1e9)).toBe(2 ** 52);
+  expect(() => raised(2 ** 52 - 1e9 + 1, NOW_MS, 1e9)).toThrow(/must not exceed/);
   expect(() => raised(23, Date.UTC(2200, 0, 1))).toThrow(/check this machine's clock/);
 });
 

@@ -30,6 +30,8 @@ async function writeSnapshot(name: string, value: string, count = 1): Promise<Bu
   return file;
 }
 
+const IMPORT = ["import", "--bump-revision=0"];
+
 beforeAll(async () => {
   const good = await writeSnapshot("good.db", "imported");
   await writeSnapshot("other.db", "differs!");
@@ -41,7 +43,7 @@ beforeAll(async () => {
   writeFileSync(input("text.db"), "key=value\n");
   mkdirSync(input("etcd/member/snap"), { recursive: true });
   writeFileSync(input("etcd/member/snap/db"), "");
-  await run(processes, QUORATE, "import", input("raw.db"), "--skip-hash-check", `--data=${input("data")}`);
+  await run(processes, QUORATE, ...IMPORT, input("raw.db"), "--skip-hash-check", `--data=${input("data")}`);
   await run(processes, QUORATE, "backup", input("data"), input("quorate.backup"));
 });
 
@@ -55,7 +57,7 @@ test("members that were imported separately form one cluster, once all have the 
     const out = await run(
       processes,
       QUORATE,
-      "import",
+      ...IMPORT,
       file,
       `--name=${name}`,
       `--cluster=${cluster.initialCluster}`,
@@ -87,10 +89,19 @@ test("members that were imported separately form one cluster, once all have the 
 
 test("a single member gets a new cluster ID, so that the cluster that it replaces cannot connect", async () => {
   const importOne = async (): Promise<unknown> => {
-    const { out } = await quorate("import", input("good.db"), `--data=${processes.folder()}`, "--json");
+    const { out } = await quorate(...IMPORT, input("good.db"), `--data=${processes.folder()}`, "--json");
     return (JSON.parse(out) as { readonly clusterId: string }).clusterId;
   };
   expect(new Set(await Promise.all([importOne(), importOne()])).size).toBe(2);
+});
+
+test("an import keeps the revision, or raises it by the given amount", async () => {
+  const revisionAfter = async (...flags: string[]): Promise<unknown> => {
+    const { out } = await quorate("import", input("good.db"), `--data=${processes.folder()}`, "--json", ...flags);
+    return (JSON.parse(out) as { readonly revision: number }).revision;
+  };
+  expect(await revisionAfter("--bump-revision=0")).toBe(3);
+  expect(await revisionAfter("--bump-revision=1000", "--mark-compacted")).toBe(1003);
 });
 
 test("a directory and a backup export the file that was imported, and never replace a file", async () => {
@@ -130,17 +141,20 @@ describe("a failure leaves nothing behind", () => {
     ["etcd", "is a data directory of etcd"],
     ["quorate.backup", "use quorate restore"],
   ])("import of %s", (name, message) =>
-    expectFailure(1, message, (output) => quorate("import", input(name), `--data-dir=${output}/nested`)),
+    expectFailure(1, message, (output) => quorate(...IMPORT, input(name), `--data-dir=${output}/nested`)),
   );
+
+  test("import that does not say whether the snapshot is current", () =>
+    expectFailure(2, "pass --bump-revision 0", (output) => quorate("import", input("good.db"), `--data=${output}`)));
 
   test("import of more than fits in memory", () =>
     expectFailure(1, "--memory-bytes", (output) =>
-      quorate("import", input("large.db"), `--data=${output}`, "--memory-bytes=50000000"),
+      quorate(...IMPORT, input("large.db"), `--data=${output}`, "--memory-bytes=50000000"),
     ));
 
   test("import for a member that the cluster does not list", () =>
     expectFailure(2, "must list this member", (output) =>
-      quorate("import", input("good.db"), `--data=${output}`, "--initial-cluster=a=http://a:1"),
+      quorate(...IMPORT, input("good.db"), `--data=${output}`, "--initial-cluster=a=http://a:1"),
     ));
 
   test("restore of an etcd snapshot", () =>
@@ -153,14 +167,14 @@ describe("a failure leaves nothing behind", () => {
     outcomeOf(start(processes, ["sh", "-c", 'ulimit -f 32 && exec "$@"', "sh", ...QUORATE], ...words));
 
   test("import and export that cannot write", async () => {
-    await expectFailure(1, "too large", (output) => limited("import", input("large.db"), `--data=${output}`));
+    await expectFailure(1, "too large", (output) => limited(...IMPORT, input("large.db"), `--data=${output}`));
     await expectFailure(1, "too large", (output) => limited("export", input("quorate.backup"), output));
   });
 
   test("import that is interrupted", () =>
     expectFailure(130, "interrupted by SIGINT", async (output, folder) => {
       const watcher = watch(folder);
-      const child = start(processes, QUORATE, "import", input("large.db"), `--data=${output}`);
+      const child = start(processes, QUORATE, ...IMPORT, input("large.db"), `--data=${output}`);
       await once(watcher, "change");
       child.kill("SIGINT");
       watcher.close();

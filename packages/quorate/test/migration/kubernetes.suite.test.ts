@@ -126,7 +126,7 @@ describe.skipIf(GIVEN === undefined)("kube-apiserver", { timeout: 600_000 }, () 
     const file = join(processes.folder(), "etcd.db");
     await api.stop();
     await run(processes, [etcdctl], `--endpoints=${cluster.first.clientUrl}`, ...tlsFlags, "snapshot", "save", file);
-    await switchTo([...QUORATE, "import"], QUORATE_ETCD, file);
+    await switchTo([...QUORATE, "import", "--bump-revision=0"], QUORATE_ETCD, file);
   });
 
   test("loses no write and no watch event when Quorate's leader is killed", async () => {

@@ -169,7 +169,7 @@ for (const { etcd, etcdctl, etcdutl, keys, members } of CASES) {
 
       stage = "the data was in Quorate";
       const quorate = await Cluster.plan(processes, members);
-      await timed("import", () => quorate.restore([...QUORATE, "import"], fromEtcd), members);
+      await timed("import", () => quorate.restore([...QUORATE, "import", "--bump-revision=0"], fromEtcd), members);
       await quorate.start([...QUORATE, "etcd"], () => [], ROOT);
       await expectSame(quorate);
       const { clientUrl } = quorate.first;

@@ -26,7 +26,7 @@ export interface ImportCommand {
   readonly token: string;
   readonly skipHashCheck: boolean;
   readonly memoryBytes?: number;
-  readonly bumpRevision?: number;
+  readonly bumpRevision: number;
   readonly json?: boolean;
 }
 
@@ -54,9 +54,15 @@ interface ImportArgs extends JsonArgs, BumpArgs {
 }
 
 const IMPORT_NOTES = `
-Run it once for each member, with the same file, members and token. The flags of etcdutl snapshot restore work too.
-See docs/guides/migrating.md.
+Run it once for each member, with the same file, members, token and --bump-revision. The flags of etcdutl snapshot restore
+work too. See docs/guides/migrating.md.
 `;
+
+/** There is no safe default: a migration must keep the revision, and members that import separately cannot each read a clock. */
+const BUMP_REQUIRED =
+  "--bump-revision is required. For a migration, where nothing was written after the snapshot, pass --bump-revision 0. " +
+  "For an older snapshot, pass --bump-revision 1000000000 --mark-compacted, or fencing tokens are issued twice. " +
+  "Use a larger amount if the revision may have risen by more since the snapshot, as it does in a restore";
 
 export function addImport(program: Command, take: (command: ImportCommand) => Promise<void>): void {
   const sameAs = (flags: string, own: string, attribute: string): Option =>
@@ -77,13 +83,15 @@ export function addImport(program: Command, take: (command: ImportCommand) => Pr
     .addOption(sameAs("--initial-cluster-token <text>", "--cluster-token", "clusterToken"))
     .option("--initial-advertise-peer-urls <url>", `this member's peer URL (default: as in --cluster, or ${DEFAULT_PEER_URL})`)
     .option("--skip-hash-check", "do not require a valid SHA-256 hash; needed for member/snap/db from an etcd data directory")
-    .option("--bump-revision <amount>", "add this to the revision, if clients have seen revisions that the snapshot lacks")
+    .option("--bump-revision <amount>", "required: 0 for a migration, or more than the number of revisions that clients may have seen since the snapshot")
     .option("--mark-compacted", MARK_OPTION)
     .option("--memory-bytes <n>", "the memory that the member may use (default: the limit of this process, container or machine)")
     .option("--json", JSON_OPTION)
     .addHelpText("after", notes(IMPORT_NOTES))
     .action((file: string, args: ImportArgs) => {
       const cluster = membersOf(args);
+      const { bumpRevision } = bumpOf(args);
+      if (bumpRevision === undefined) throw usage(BUMP_REQUIRED);
       return take({
         kind: "import",
         file,
@@ -93,7 +101,7 @@ export function addImport(program: Command, take: (command: ImportCommand) => Pr
         token: args.clusterToken ?? args.initialClusterToken ?? defaultToken(cluster),
         skipHashCheck: args.skipHashCheck === true,
         ...(args.memoryBytes !== undefined && { memoryBytes: parseWhole("--memory-bytes", args.memoryBytes, 1) }),
-        ...bumpOf(args),
+        bumpRevision,
         ...asJson(args),
       });
     });

@@ -25,7 +25,7 @@ function memoryPlan(limit = Number.POSITIVE_INFINITY): MemoryPlan {
 
 export async function importSnapshot(given: ImportCommand, host: OfflineHost): Promise<ExitCode> {
   const command = withNodeNames(given);
-  const { file, directory, name, cluster, token, skipHashCheck, bumpRevision = 0 } = command;
+  const { file, directory, name, cluster, token, skipHashCheck, bumpRevision } = command;
   checkName("--name", name);
   refuseUnlessEtcdSnapshot(file);
   const { maxDataBytes: maxMemoryBytes, quotaBytes } = memoryPlan(command.memoryBytes);

@@ -7,13 +7,10 @@
 import { Refusal, type StateRewrite } from "@quorate/raft";
 import { KvMachine, MAX_BUMPED_REVISION } from "../../store/index.js";
 
-/** Covers the lost writes even if the clock is behind: eleven days at 1,000 writes per second. */
-const MIN_INCREASE = 1_000_000_000;
-
 /**
- * The clock keeps a second restore of the same backup ahead of the cluster that the first one created, which can catch up only with
- * more than a million writes per second. While the minimum increase is ahead of the clock, it grows at half that rate instead, so that
- * the clock overtakes it.
+ * The new revision is the Unix time in microseconds. An earlier cluster that started at or behind the clock, including another restore
+ * of the same backup, can have caught up only with more than a million writes per second. No margin is added: it would put the new
+ * cluster ahead of the clock, where a later restore could not know how far it has got.
  */
 function defaultIncrease(machine: KvMachine): number {
   const from = machine.currentRevision;
@@ -22,9 +19,11 @@ function defaultIncrease(machine: KvMachine): number {
     throw new Refusal(
       "the data has no write of the key-value store, so it may belong to a custom state machine: pass --bump-revision 0 to keep it as it is. For a store, pass --bump-revision 1000000000 --mark-compacted",
     );
-  const now = Date.now() * 1000;
-  const elapsed = Math.max(0, now - from);
-  const to = Math.max(from + MIN_INCREASE + Math.floor(elapsed / 2), now);
+  const to = Date.now() * 1000;
+  if (to <= from)
+    throw new Refusal(
+      `the data is at revision ${from}, which is ahead of this machine's clock (${to} microseconds since 1970), so a safe revision is unknown. Nothing was changed. Correct the clock, or pass --bump-revision 1000000000 --mark-compacted, with a larger amount if clients may have seen a revision above that sum`,
+    );
   if (to > MAX_BUMPED_REVISION)
     throw new Refusal(
       `the revision would rise from ${from} to ${to}, but must not exceed ${MAX_BUMPED_REVISION}: check this machine's clock, or choose an amount with --bump-revision and --mark-compacted`,

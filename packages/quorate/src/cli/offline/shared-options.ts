@@ -25,7 +25,7 @@ export interface BumpArgs {
 }
 
 export const BUMP_OPTION =
-  "add exactly this to the revision, or 0 to keep it (default: raise it by at least 1000000000, and to at least the Unix time in microseconds)";
+  "add exactly this to the revision, or 0 to keep it (default: raise it to the Unix time in microseconds)";
 export const MARK_OPTION = "mark all earlier revisions as compacted, so that watchers reload; required with --bump-revision";
 
 /** As in etcdutl, 0 means no bump, and each flag requires the other. */
