@@ -32,6 +32,39 @@ describe("the first leader", () => {
   );
 });
 
+describe("if group 0 loses its leader during a creation", () => {
+  async function create(timeoutMs: number, alsoKills = false) {
+    const fleet = new Fleet("abc", 0);
+    fleet.create("a", "earlier");
+    fleet.run(1000);
+    const leader = fleet.at("a").host.root.leader()?.name ?? "";
+    const [caller = "", third = ""] = ["a", "b", "c"].filter((name) => name !== leader);
+    const { root } = fleet.at(leader).host;
+    root.received = () => undefined;
+    const created = fleet
+      .api(caller)
+      .createGroup("g", { timeoutMs })
+      .then(
+        (node) => node.status().voters,
+        (error: unknown) => error,
+      );
+    await fleet.pass(10);
+    fleet.kill(leader);
+    if (alsoKills) fleet.kill(third);
+    const began = fleet.now;
+    return { outcome: await fleet.settled(created), seconds: fleet.now - began };
+  }
+
+  test("the call continues with the next leader", async () => {
+    expect((await create(20_000)).outcome).toEqual(["a", "b", "c"]);
+  });
+
+  test("the call ends at its deadline if there is none, with an unknown outcome", async () => {
+    const { outcome, seconds } = await create(10_000, true);
+    expect([outcome, Math.round(seconds)]).toMatchObject([{ code: "timeout", outcome: "unknown" }, 10]);
+  });
+});
+
 describe("while a host cannot start a new group", () => {
   function start() {
     const fleet = new Fleet("abc", 0);

@@ -7,6 +7,7 @@ import { checkGroupName } from "../../api/options.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../../group/outcomes.js";
 import { deadline, submitProposal, submitRead } from "../../group/requests.js";
+import { asUnknown } from "../../group/sessions/retry-until-known.js";
 import { call, runTask } from "../../task.js";
 import { isBeingRemoved } from "../departures/marks.js";
 import type { FormatGate } from "../format-gate.js";
@@ -93,17 +94,22 @@ export class GroupCalls<Machine extends StateMachine> {
     );
   }
 
-  /** Chooses the initial members of a group, as for `create`, and adds it to the list. */
+  /** Chooses the initial members of a group, as for `create`, and adds it to the list, even across changes of its leader. */
   add(group: GroupName, members: readonly string[] | null, expiresAt: Micros, settle: Settle<Listed>): GiveUp {
     const root = this.#root;
     const steps = new Steps();
+    let isInDoubt = false;
+    const finish: Settle<Listed> = (error, listed) => settle(error !== null && isInDoubt ? asUnknown(error) : error, listed);
     const propose = (): GiveUp | null => {
       const initial = this.initialConfigurationOf(group.name, members);
-      if (initial instanceof RaftError) return settleNow(settle, initial);
+      if (initial instanceof RaftError) return settleNow(finish, initial);
       return this.#addToList(group, initial, this.#msUntil(expiresAt), (error, listed) => {
+        isInDoubt ||= error?.outcome === "unknown";
         // This host's list now includes the retirement, so the next choice avoids that host.
         if (error?.reason === "hostRetiring") steps.start(propose);
-        else settle(error, listed);
+        // A creation can be repeated, because it finds the group of an earlier attempt. The repetition waits for the next leader.
+        else if (error !== null && isChangeOfLeader(error) && root.clock.now() < expiresAt) steps.start(propose);
+        else finish(error, listed);
       });
     };
     const knowsHosts = root.running !== null && root.running.raft.configuration.voters.length > 0;
@@ -315,6 +321,10 @@ export class Steps {
     step.giveUp = submit();
     return (code) => this.#current?.giveUp?.(code);
   }
+}
+
+function isChangeOfLeader({ code, reason }: RaftError): boolean {
+  return code === "leadershipLost" || code === "resultUnavailable" || reason === "entryReplaced";
 }
 
 export function refused(code: "invalidArgument" | "unknownMember", message: string): RaftError {

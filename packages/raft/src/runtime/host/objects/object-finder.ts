@@ -53,8 +53,8 @@ export function findObject(
     return calls.add(object, null, expiresAt, (error, listed) => {
       const record = listed === null ? undefined : listOf(started(root)).get(listed.group);
       if (record !== undefined) settle(null, record);
-      // The object was removed at once, or group 0 has lost its leader. Repeating a creation is harmless.
-      else if (error === null || error.code === "leadershipLost" || error.code === "resultUnavailable") steps.start(begin);
+      // The object was removed at once.
+      else if (error === null) steps.start(begin);
       else if (error.code === "timeout" || error.code === "aborted") fail(error);
       else steps.start(() => read(error));
     });
