@@ -434,7 +434,7 @@ test("a host is retired, which shows its progress and can be withdrawn, and stat
 
   // Some groups need c in order to leave d.
   await c.close();
-  const stuck = await run("member retire d --data a --timeout-ms 8000");
+  const stuck = await run("member retire d --data a --timeout-ms 13000");
   expect(stuck).toMatch(/^1 d is retiring.*\ngroups? g\d.* cannot move: .*c .*retirement of d continues in the background/s);
   expect(stuck).toMatch(/\d+ groups? ha(s|ve) yet to leave d\n/);
   expect(await run(`status --data a ${PATIENT}`)).toMatch(

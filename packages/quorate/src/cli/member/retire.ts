@@ -8,8 +8,9 @@ import { describeCallFailure } from "../calls/call-failure.js";
 import { noEndpoint } from "../calls/channels.js";
 import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
+import { commandLine, shellWord, withCommands } from "../output/advice.js";
 import { printableJson } from "../output/table.js";
-import { stuckGroupLines, withCommands } from "../status/placement-view.js";
+import { stuckGroupLines } from "../status/placement-view.js";
 import { GRACE_MS } from "./node-requests.js";
 import type { MemberSettings, Retirement } from "./settings.js";
 
@@ -25,7 +26,7 @@ export async function retire(settings: MemberSettings, retirement: Retirement, o
     settings,
     "member retire works only on a host with many groups: pass a host's directory with --data, or use quorate member remove",
   );
-  const progress = new Progress(name, json ? { print: () => {}, redraw: null } : output);
+  const progress = new Progress(name, directory, json ? { print: () => {}, redraw: null } : output);
   try {
     await host.call(
       { method: cancels ? "cancelRetirement" : "retire", args: [name], options: { timeoutMs } },
@@ -55,12 +56,14 @@ export async function findHost(settings: MemberSettings, misuse: string): Promis
 
 class Progress {
   readonly #name: string;
+  readonly #directory: string | undefined;
   readonly #output: Output;
   /** Null until the first progress has arrived. */
   #remaining: number | null = null;
   #stuck: readonly string[] = [];
 
-  constructor(name: string, output: Output) {
+  constructor(name: string, directory: string | undefined, output: Output) {
+    this.#directory = directory;
     this.#name = name;
     this.#output = output;
   }
@@ -68,11 +71,11 @@ class Progress {
   show({ remaining, stuckGroups }: RetirementProgress): void {
     const { print, redraw } = this.#output;
     const name = this.#name;
-    const stuck = stuckGroupLines(stuckGroups);
+    const stuck = stuckGroupLines(stuckGroups, this.#directory).map(printable);
     redraw?.("");
     if (this.#remaining === null)
       print(
-        `${name} is retiring. The retirement continues if you interrupt this command. To cancel it, run quorate member retire ${name} --cancel`,
+        `${name} is retiring. The retirement continues if you interrupt this command. To cancel it, run ${commandLine(`member retire ${shellWord(name)} --cancel`, this.#directory)}`,
       );
     for (const line of stuck) if (!this.#stuck.includes(line)) print(line);
     const line =
@@ -91,7 +94,7 @@ class Progress {
 }
 
 export function failureOf(error: unknown, directory: string | undefined): unknown {
-  if (error instanceof RaftError) return new CommandFailure(withCommands(error.message));
+  if (error instanceof RaftError) return new CommandFailure(withCommands(error.message, directory));
   if (!(error instanceof CallError)) return error;
   return new CommandFailure(
     `${directory}: ${describeCallFailure(error)}. The cluster may have received the request: repeat the command through any host`,

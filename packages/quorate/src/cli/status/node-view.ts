@@ -17,7 +17,7 @@ const HEADINGS = ["ENDPOINT", "NAME", "MEMBER ID", "ROLE", "LEADER", "TERM", "IN
 const RIGHT_ALIGNED = new Set(["TERM", "INDEX", "APPLIED"]);
 const MAX_VISIBLE_ROWS = 20;
 
-export function renderNodeStatus(report: NodeReport): string[] {
+export function renderNodeStatus(report: NodeReport, directory?: string): string[] {
   const { endpoint, status, peerTls, ready, reason, groups, placement } = report;
   if (report.isElsewhere === true) return [printable(reason ?? "")];
   const { id, leader, currentTerm, commitIndex, lastApplied, machine } = status;
@@ -38,7 +38,7 @@ export function renderNodeStatus(report: NodeReport): string[] {
       .filter((warning) => !shownElsewhere.includes(warning))
       .map((warning) => `${endpoint} says: ${warning}`),
     ...groupProblems(groups ?? [], status.warnings),
-    ...stuckGroupLines(placement?.stuckGroups ?? []),
+    ...stuckGroupLines(placement?.stuckGroups ?? [], directory),
   ];
   // A pager shows only the top of a long table, and a terminal only the bottom.
   const isLong = (groups?.length ?? 0) > MAX_VISIBLE_ROWS && problems.length > 0;

@@ -2,6 +2,7 @@
 
 import type { PlacementStatus, StuckGroup } from "@quorate/raft";
 import { printable } from "@quorate/raft/internal";
+import { withCommands } from "../output/advice.js";
 import { groupNames, namesByProblem } from "../output/group-problems.js";
 import { alignColumns } from "../output/table.js";
 
@@ -27,16 +28,9 @@ function summaryOf({ replicas, moving, stuck, settled }: PlacementStatus): strin
 }
 
 /** One line for each reason. */
-export function stuckGroupLines(groups: readonly StuckGroup[]): string[] {
+export function stuckGroupLines(groups: readonly StuckGroup[], directory: string | undefined): string[] {
   const byReason = namesByProblem(groups.map(({ name, reason }) => ({ name, problem: reason })));
   return Array.from(byReason, ([reason, names]) =>
-    withCommands(names[0] === "" ? reason : `${groupNames(names, 5)} cannot move: ${reason}`),
+    withCommands(names[0] === "" ? reason : `${groupNames(names, 5)} cannot move: ${reason}`, directory),
   );
-}
-
-/** Names the commands in place of the library's methods. */
-export function withCommands(text: string): string {
-  return text
-    .replaceAll(/host\.membership\.(add|remove|cancel)/g, "quorate member $1")
-    .replaceAll("host.rebuildReplica", "quorate group rebuild");
 }

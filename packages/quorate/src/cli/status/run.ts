@@ -21,7 +21,7 @@ export async function status(settings: StatusSettings, print: (line: string) => 
   const { endpoints, json } = settings;
   const node = await askNode(settings);
   if (node !== null && !("why" in node)) {
-    for (const line of json ? [nodeStatusJson(node)] : renderNodeStatus(node)) print(line);
+    for (const line of json ? [nodeStatusJson(node)] : renderNodeStatus(node, settings.directory)) print(line);
     return 0;
   }
   const responses = node === null ? await Promise.all(endpoints.map((endpoint) => ask(endpoint, settings))) : [node];

@@ -88,7 +88,9 @@ describe.each([true, false])("with placement: %s", (isPlaced) => {
     world.run(3000);
     const placement = () => world.at(world.outsider).host.placer.status();
     const warnings = () => world.at(victim).host.root.hostWarnings;
-    const reason = expect.stringMatching(`its replica on ${victim} has failed.*host.rebuildReplica: .*it is corrupt`);
+    const reason = expect.stringMatching(
+      `its replica on ${victim} has failed.*host.rebuildReplica\\("g", "${victim}"\\): .*it is corrupt`,
+    );
     if (isPlaced) expect(placement()).toMatchObject({ settled: false, stuck: 1, stuckGroups: [{ name: "g", reason }] });
     expect(warnings()).toEqual([expect.stringMatching(/failed replica of group "g".*host.rebuildReplica/)]);
 

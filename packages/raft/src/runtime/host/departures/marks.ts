@@ -38,7 +38,7 @@ export function adviceOnMark(root: Root, id: MemberId): string {
   const marks = list === "notStarted" ? [] : [...list.marks.values()];
   const owner = marks.find((mark) => mark.hosts.includes(id) && isHostDown(root, mark.owner))?.owner;
   if (owner === undefined) return "";
-  return ` on ${memberName(owner)}, which is down: start ${memberName(owner)}, or remove it with host.membership.remove`;
+  return ` on ${memberName(owner)}, which is down: start ${memberName(owner)}, or remove it with host.membership.remove(${JSON.stringify(memberName(owner))})`;
 }
 
 export interface Surroundings {

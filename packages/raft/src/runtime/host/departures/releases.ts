@@ -88,5 +88,5 @@ export function remedyFor(name: string, { down, restoring }: Round): string {
   if (down.length > 0) return `start ${hostsText(down)}`;
   return restoring.includes(name)
     ? "finish its restore, or repeat the restore if it was interrupted"
-    : "check its replicas with quorate status --group";
+    : `check its replicas with quorate status --group ${JSON.stringify(name)}`;
 }

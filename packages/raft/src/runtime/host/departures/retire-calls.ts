@@ -147,7 +147,7 @@ export class RetireCalls {
     const leaves = `retiring ${name} would leave ${length} ${length === 1 ? "host" : "hosts"}`;
     if (length < replicas)
       throw refusal(
-        `${leaves} for ${replicas} replicas: first add a host under a new name (host.membership.add). If ${name} is permanently lost and must keep its name or address, remove it instead (host.membership.remove), start it with an empty directory and the join option, and add it again`,
+        `${leaves} for ${replicas} replicas: first add a host under a new name (host.membership.add). If ${name} is permanently lost and must keep its name or address, remove it instead with host.membership.remove(${JSON.stringify(name)}), start it with an empty directory and the join option, and add it again`,
         "tooFewHosts",
         name,
       );

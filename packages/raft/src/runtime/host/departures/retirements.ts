@@ -11,7 +11,7 @@ import { electionTimeouts, hostsOf, hostsText, placementOf, revisionOf, type Sta
 import type { Announcements } from "../placement/announcements.js";
 import { retiringIn } from "../placement/placement.js";
 import { proposePlacement, withStage } from "../placement/registrar.js";
-import { backlogOfHost, type Unmoved } from "../placement/status.js";
+import { backlogOfHost, forcedRemovalOf, isStuckSince, type Unmoved } from "../placement/status.js";
 import type { Farewell } from "./farewell.js";
 import { type ReleaseParts, Releases, remedyFor } from "./releases.js";
 
@@ -19,14 +19,14 @@ import { type ReleaseParts, Releases, remedyFor } from "./releases.js";
 const CHECK_TIMEOUTS = 2;
 /** The same while groups hold up the retirement, which can last for days. */
 const BLOCKED_CHECK_TIMEOUTS = 10;
-
-const IF_LOST = "Only if its majority is permanently lost, give it up with host.membership.remove and force: [name]";
+/** Two checks can meet two unrelated elections, because they are far apart while the retirement is held up. */
+const STUCK_CHECKS = 3;
 
 /** What the checks have found for one host, under one revision of the placement. */
 interface Findings {
   readonly releases: Releases;
-  /** The groups that were unconfirmed in the last check. One that is only between two leaders is not reported. */
-  unconfirmed: ReadonlySet<string>;
+  /** The groups that every check has found unconfirmed since then. One that is only between two leaders is not reported. */
+  unconfirmed: ReadonlyMap<string, { readonly since: Micros; readonly checks: number }>;
   /** The groups that hold up the retirement, and that no leader reports. */
   blockers: readonly Unmoved[];
 }
@@ -83,7 +83,7 @@ export class Retirements {
       if (stage === "active" || !root.isUp || !hostsOf(root).includes(id)) continue;
       const findings = this.#findings.get(id) ?? {
         releases: new Releases(this.#parts, { kind: "retirement", leaving: [id] }, revisionOf(root)),
-        unconfirmed: new Set(),
+        unconfirmed: new Map(),
         blockers: [],
       };
       this.#findings.set(id, findings);
@@ -100,15 +100,22 @@ export class Retirements {
     // The removal would have to wait too, but the retirement could then no longer be withdrawn.
     const { staged } = root.running.raft.configuration;
     if (staged !== null) {
-      const cause = `the addition of ${hostsText(staged.promote)} is still in progress: wait for it, or cancel it with host.membership.cancel`;
+      const cause = `the addition of ${hostsText(staged.promote)} is still in progress: wait for it, or cancel it with host.membership.cancel()`;
       findings.blockers = [cannotRemove(host, cause)];
       return false;
     }
     const round = yield* findings.releases.nextRound();
-    findings.blockers = round.unconfirmed
-      .filter((name) => findings.unconfirmed.has(name))
-      .map((name) => ({ name, members: [host], reason: `it has no leader: ${remedyFor(name, round)}. ${IF_LOST}` }));
-    findings.unconfirmed = new Set(round.unconfirmed);
+    const now = root.clock.now();
+    findings.unconfirmed = new Map(
+      round.unconfirmed.map((name) => {
+        const { since = now, checks = 0 } = findings.unconfirmed.get(name) ?? {};
+        return [name, { since, checks: checks + 1 }];
+      }),
+    );
+    const ifLost = `Only if its majority is permanently lost, give it up with ${forcedRemovalOf(host)}`;
+    findings.blockers = [...findings.unconfirmed]
+      .filter(([, { since, checks }]) => checks >= STUCK_CHECKS && isStuckSince(root, since))
+      .map(([name]) => ({ name, members: [host], reason: `it has no leader: ${remedyFor(name, round)}. ${ifLost}` }));
     if (round.needed.length + round.unconfirmed.length > 0 || revisionOf(root) !== revision) return false;
     return yield* proposePlacement(root, withStage(placement, host, "leaving"));
   }

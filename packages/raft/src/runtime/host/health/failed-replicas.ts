@@ -21,6 +21,6 @@ export function failedReplicasOf(host: HostView): readonly FailedReplica[] {
 }
 
 /** The remedy comes first, because a long reason is truncated. */
-export function stuckReasonOf(host: string, { failure }: FailedReplica): string {
-  return `its replica on ${host} has failed. Fix the cause and restart ${host}, or use host.rebuildReplica: ${failure}`;
+export function stuckReasonOf(host: string, { name, failure }: FailedReplica): string {
+  return `its replica on ${host} has failed. Fix the cause and restart ${host}, or use host.rebuildReplica(${JSON.stringify(name)}, ${JSON.stringify(host)}): ${failure}`;
 }

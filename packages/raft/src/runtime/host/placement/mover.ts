@@ -17,7 +17,7 @@ import { adviceOnMark, isBeingRemoved, type MarkGuard } from "../departures/mark
 import { electionTimeouts, type HostView, hostsText, isHostDown, placementOf, revisionOf } from "../host-view.js";
 import { type Capacity, MAX_REPLICAS } from "../list/capacity.js";
 import { isSettled, type LeaderView, mayComplete, nextStep, type Step } from "./move-rules.js";
-import type { Unmoved } from "./status.js";
+import { isStuckSince, type Unmoved } from "./status.js";
 
 const MAX_MOVES = 8;
 const REVIEWS_PER_TICK = 100;
@@ -40,6 +40,8 @@ interface Assignment {
   /** Why its last move was cancelled. That remains the reason during the next attempt, so that an alert does not flap. */
   failure: string | null;
   failures: number;
+  /** The last review that began with neither an obstacle nor a refusal. */
+  unhinderedAt: Micros;
   readonly backoffs: Map<MemberId, Failure>;
 }
 
@@ -83,19 +85,15 @@ export class Mover {
   }
 
   *unmoved(): Iterable<Unmoved> {
-    for (const group of this.#assignments.keys()) {
+    for (const [group, { obstacle, refusal, failure, unhinderedAt }] of this.#assignments) {
       const members = group.running?.raft.configuration.members.map(({ id }) => id) ?? [];
-      yield { name: group.name ?? "", members, reason: this.reasonOf(group) };
+      const lasting = isStuckSince(this.#host.root, unhinderedAt) ? (obstacle ?? refusal) : null;
+      yield { name: group.name ?? "", members, reason: lasting ?? failure };
     }
   }
 
   mustMove(group: Group): boolean {
     return this.#assignments.has(group);
-  }
-
-  reasonOf(group: Group): string | null {
-    const assignment = this.#assignments.get(group);
-    return assignment?.obstacle ?? assignment?.refusal ?? assignment?.failure ?? null;
   }
 
   /** Call this after each turn of a group, and when it stops. */
@@ -106,7 +104,15 @@ export class Mover {
     const view = this.#viewOf(group);
     if (view === null) return;
     if (isSettled(view)) this.#settled.set(group, view.configuration);
-    else this.#assignments.set(group, { obstacle: null, refusal: null, failure: null, failures: 0, backoffs: new Map() });
+    else
+      this.#assignments.set(group, {
+        obstacle: null,
+        refusal: null,
+        failure: null,
+        failures: 0,
+        unhinderedAt: group.clock.now(),
+        backoffs: new Map(),
+      });
   }
 
   /** The core asks before it promotes the learners of a staged change. */
@@ -164,6 +170,7 @@ export class Mover {
     if (view !== null) this.#track(group, assignment, view.configuration);
     if (step.kind !== "busy" && step.kind !== "cancel") this.#moves.delete(group);
     if (step.kind === "settled") this.#drop(group);
+    if ((assignment.obstacle ?? assignment.refusal) === null) assignment.unhinderedAt = group.clock.now();
     assignment.obstacle = step.kind === "wait" ? step.reason : null;
     return step.kind === "change" && this.#host.isRebuilding(group.number) ? { kind: "busy" } : step;
   }

@@ -148,7 +148,10 @@ export class Placer {
   *recorded(host: MemberId): Task<Placement> {
     const root = this.#root;
     if (isPlaceholder(host))
-      throw refused("unknownMember", `${memberName(host)} has never connected: remove it with host.membership.remove`);
+      throw refused(
+        "unknownMember",
+        `${memberName(host)} has never connected: remove it with host.membership.remove(${JSON.stringify(memberName(host))})`,
+      );
     for (const deadline = root.clock.now() + electionTimeouts(root, RECORD_TIMEOUTS); ; yield* pause(root)) {
       const placement = placementOf(root);
       if (placement !== null && hostIn(placement, host) !== undefined) return placement;

@@ -1,12 +1,17 @@
 /** What placement reports to programs and operators. It adds up the hosts' announcements, which can be an election timeout old. */
-import type { MemberId } from "../../../core/types.js";
+import type { MemberId, Micros } from "../../../core/types.js";
 import { memberName } from "../../member-id.js";
 import type { Backlog, PlacementNote } from "../../wire/notes.js";
 import { MAX_REASON_CHARACTERS, MAX_STUCK_GROUPS } from "../../wire/payload.js";
-import { hostsOf, isHostDown, listOf, placementOf, type Root, revisionOf } from "../host-view.js";
+import { electionTimeouts, hostsOf, isHostDown, listOf, placementOf, type Root, revisionOf } from "../host-view.js";
 import type { Announcements } from "./announcements.js";
 import type { Placement } from "./placement.js";
 import { nextPlacement } from "./record-rules.js";
+
+/** An obstacle is reported once it has lasted for this many election timeouts. An election, or a quick restart, needs no advice. */
+const STUCK_TIMEOUTS = 10;
+/** Matches the result of `forcedRemovalOf`. */
+const FORCED_REMOVAL = /host\.membership\.remove\("(?:[^"\\]|\\.)*", \{ force: \[name\] \}\)/;
 
 /** A group that has to move, but cannot, or that has a failed replica. */
 export interface StuckGroup {
@@ -29,7 +34,7 @@ export interface PlacementStatus {
   }[];
   /** The number of groups that still have to move, including those that are stuck. */
   readonly moving: number;
-  /** The number of groups that cannot move now. Each failed replica counts as one more, here and in `moving`. */
+  /** The number of groups that have been unable to move for ten election timeouts. Each failed replica counts as one more, here and in `moving`. */
   readonly stuck: number;
   /** Up to ten of those groups from each host. */
   readonly stuckGroups: readonly StuckGroup[];
@@ -52,6 +57,26 @@ export interface Unmoved {
   readonly reason: string | null;
 }
 
+export function isStuckSince(root: Root, since: Micros): boolean {
+  return root.clock.now() - since >= electionTimeouts(root, STUCK_TIMEOUTS);
+}
+
+/** Announced reasons are short, so the host that shows this advice fills in the names. */
+export function forcedRemovalOf(host: MemberId): string {
+  return `host.membership.remove(${JSON.stringify(memberName(host))}, { force: [name] })`;
+}
+
+/** A removal is refused unless it names all groups that block it. */
+function withNames(groups: readonly StuckGroup[]): readonly StuckGroup[] {
+  return groups.map(({ name, reason }) => ({
+    name,
+    reason: reason.replace(FORCED_REMOVAL, (call) => {
+      const names = groups.filter((each) => each.reason.includes(call)).map((each) => JSON.stringify(each.name));
+      return `${call.slice(0, call.lastIndexOf("[name]"))}[${names.join(", ")}] })`;
+    }),
+  }));
+}
+
 export function backlogOf(groups: readonly Unmoved[]): Backlog {
   const stuck = groups.flatMap(({ name, reason }) => (reason === null ? [] : [{ name, reason }]));
   // The mover rotates its groups, and the sample must not change with their order.
@@ -67,7 +92,7 @@ function total(backlogs: readonly Backlog[]): Backlog {
   return {
     groups: backlogs.reduce((sum, { groups }) => sum + groups, 0),
     stuck: backlogs.reduce((sum, { stuck }) => sum + stuck, 0),
-    stuckGroups: backlogs.flatMap(({ stuckGroups }) => stuckGroups),
+    stuckGroups: withNames(backlogs.flatMap(({ stuckGroups }) => stuckGroups)),
   };
 }
 

@@ -106,6 +106,33 @@ test("a retirement waits for a host that holds the only replica of a group", () 
   expect(world.valuesOf(only)).toEqual([1]);
 });
 
+test("the advice waits until a group is stuck, and then names every group that blocks the removal", () => {
+  const world = new PlacedHosts("abc", "", { options: { placement: { replicas: 1 } } }).populate(9);
+  const lost = world.groupsOn("c");
+  expect(lost.length).toBeGreaterThan(1);
+  world.kill("c");
+  world.startRetiring("c");
+  for (let second = 0; second < 10; second += 1) {
+    world.run(1000);
+    expect(world.status().stuckGroups).toEqual([]);
+  }
+  world.until("the advice", () => world.status().stuck > 0);
+  const call = `host.membership.remove("c", { force: [${lost.map((name) => `"${name}"`).join(", ")}] })`;
+  expect(world.status().stuckGroups.map(({ reason }) => reason.slice(-call.length))).toEqual(lost.map(() => call));
+});
+
+test("a target that is down only briefly causes no advice", () => {
+  const world = new PlacedHosts("abcd").populate(8);
+  world.kill("c");
+  const reports: RetirementProgress[] = [];
+  world.at("a").host.placer.retire("d", { timeoutMs: undefined, onProgress: (each) => reports.push(each) }, () => undefined);
+  world.run(7000);
+  world.start("c");
+  world.until("d is gone", () => hostNames(world) === "abc", 120_000);
+  expect(reports).not.toEqual([]);
+  expect(reports.flatMap(({ stuckGroups }) => stuckGroups)).toEqual([]);
+});
+
 test("a leaderless group holds up the retirement of a silent host until enough of its voters are back", () => {
   const world = new PlacedHosts("abcde").populate(12);
   const leaderless = world.groups.filter((group) => world.votersOf(group).endsWith("de"));
