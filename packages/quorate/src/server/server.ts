@@ -213,6 +213,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
       consoles.stop();
       await port?.stop(GRACE_MS);
       passwords.stop();
+      await setup.backend?.space.close();
       await opened.close(leave);
       await published;
     })();
@@ -355,6 +356,7 @@ function spaceOptions({ options, memory, warn }: Setup): SpaceOptions {
   return {
     quotaBytes: options.quotaBytes ?? memory.quotaBytes,
     autoCompaction: options.autoCompaction === undefined ? DEFAULT_COMPACTION : options.autoCompaction,
+    directory: options.directory,
     maxLogBytes: memory.maxLogBytes,
     maxWaitingBytes: memory.maxUnfinishedBytes,
     warn,

@@ -7,7 +7,7 @@ const MINUTE = 60_000;
 
 /** One revision a minute, from 1 on; tells at which minute what was compacted. */
 function play(settings: AutoCompaction, minutes: number): readonly string[] {
-  const schedule = scheduleOf(settings, 0);
+  const schedule = scheduleOf(settings);
   const made: string[] = [];
   for (let minute = 0; minute <= minutes; minute += 1) {
     const revision = schedule.due(minute * MINUTE, minute + 1);
@@ -22,7 +22,7 @@ describe("automatic compaction", () => {
   test.each([10_000, 5 * MINUTE, 60 * MINUTE, 100_000 * MINUTE])(
     "retains %i ms of history, and at most a tenth more",
     (periodMs) => {
-      const schedule = scheduleOf({ mode: "periodic", periodMs }, 0);
+      const schedule = scheduleOf({ mode: "periodic", periodMs });
       let compacted = 0;
       // The revision is the time. The checks are irregular, and up to a hundredth of the period apart.
       for (let nowMs = 0, check = 0; nowMs < 5 * periodMs; check += 1, nowMs += (periodMs / 400) * (1 + (check % 4))) {
@@ -37,7 +37,7 @@ describe("automatic compaction", () => {
   );
 
   test("does not count the time before its first check, and keeps everything if the period is zero", () => {
-    const schedule = scheduleOf({ mode: "periodic", periodMs: 1000, schedule: "etcd" }, 0);
+    const schedule = scheduleOf({ mode: "periodic", periodMs: 1000, schedule: "etcd" });
     expect([900, 1000, 1899, 1900].map((nowMs) => schedule.due(nowMs, nowMs))).toEqual([null, null, null, 900]);
     expect(play({ mode: "periodic", periodMs: 0 }, 100)).toEqual([]);
   });
@@ -51,6 +51,10 @@ describe("automatic compaction", () => {
 
   test("retains a number of revisions, and checks every five minutes", () => {
     expect(play({ mode: "revision", revisions: 10 }, 20)).toEqual(["10: 1", "15: 6", "20: 11"]);
+  });
+
+  test("drops surplus revisions at startup", () => {
+    expect(scheduleOf({ mode: "revision", revisions: 10 }).due(0, 25)).toBe(15);
   });
 
   test("is configured with etcd's option values", () => {
@@ -88,8 +92,8 @@ test("settings that would never compact anything are refused", () => {
 });
 
 test("history counts as expired only once it is known to be outside the retention", () => {
-  expect(scheduleOf({ mode: "revision", revisions: 100 }, 0).expired(250)).toBe(150);
-  const periodic = scheduleOf({ mode: "periodic", periodMs: 1000 }, 0);
+  expect(scheduleOf({ mode: "revision", revisions: 100 }).expired(250)).toBe(150);
+  const periodic = scheduleOf({ mode: "periodic", periodMs: 1000 });
   const expiredAt = Array.from({ length: 13 }, (_, step) => {
     periodic.due(100 * step, 50 + step);
     return periodic.expired(50 + step);

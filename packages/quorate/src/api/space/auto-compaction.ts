@@ -9,8 +9,8 @@ export type AutoCompaction =
   | {
       readonly mode: "periodic";
       /**
-       * History is kept this long, and from ten seconds on at most a tenth longer. A restart begins the period again, so a program
-       * that always restarts sooner compacts only when space runs low.
+       * History is kept this long, and from ten seconds on at most a tenth longer. The period includes the time while the member
+       * is stopped.
        */
       readonly periodMs: number;
       /** Compacts only once per period or hour, as etcd does, which keeps up to twice as much. */
@@ -18,7 +18,17 @@ export type AutoCompaction =
     }
   | { readonly mode: "revision"; readonly revisions: number };
 
+/** The store had reached `revision` at this time. */
+export interface Sample {
+  readonly atMs: number;
+  readonly revision: number;
+}
+
 export interface CompactionSchedule {
+  /** What the schedule must remember across a restart, oldest first. A change replaces the array. */
+  readonly samples: readonly Sample[];
+  /** Takes a sample ahead of time, because the member is about to stop. */
+  sample(nowMs: number, revision: number): void;
   /** The revision to compact to now, or null. Returned again until `done` is called. */
   due(nowMs: number, revision: number): number | null;
   done(nowMs: number, revision: number): void;
@@ -48,49 +58,56 @@ export function checkAutoCompaction(option: string, given: unknown): void {
     throw conflictingOptions(`${option}.periodMs`, `${option}.revisions`, "remove the one that the mode does not use");
 }
 
-export function scheduleOf(settings: AutoCompaction, nowMs: number): CompactionSchedule {
-  if (settings.mode !== "periodic") return new RevisionSchedule(settings.revisions, nowMs);
+/** `samples` are those of an earlier run. */
+export function scheduleOf(settings: AutoCompaction, samples: readonly Sample[] = []): CompactionSchedule {
+  if (settings.mode !== "periodic") return new RevisionSchedule(settings.revisions);
   const { periodMs } = settings;
   // As in etcd, a period of zero keeps all history.
-  if (!(periodMs > 0 && periodMs < Number.POSITIVE_INFINITY)) return new RevisionSchedule(Number.POSITIVE_INFINITY, nowMs);
-  if (settings.schedule !== "etcd") return new PeriodicSchedule(periodMs, Math.min(periodMs / SAMPLES_PER_PERIOD, HOUR_MS), 0);
+  if (!(periodMs > 0 && periodMs < Number.POSITIVE_INFINITY)) return new RevisionSchedule(Number.POSITIVE_INFINITY);
+  if (settings.schedule !== "etcd")
+    return new PeriodicSchedule(periodMs, Math.min(periodMs / SAMPLES_PER_PERIOD, HOUR_MS), 0, samples);
   const intervalMs = Math.min(periodMs, HOUR_MS);
-  return new PeriodicSchedule(periodMs, intervalMs / ETCD_SAMPLES_PER_INTERVAL, intervalMs);
+  return new PeriodicSchedule(periodMs, intervalMs / ETCD_SAMPLES_PER_INTERVAL, intervalMs, samples);
 }
 
 /**
  * Keeps the history of the last period. A revision expires one period after this member has seen it, by its monotonic clock. It
- * was written before that, so a lagging member, a restart or a change of the time of day can delay a compaction, but never
- * advance it.
+ * was written before that, so a lagging member can delay a compaction, but never advance it. The wall clock only measures the time
+ * between two runs (revision-times.ts).
  */
 class PeriodicSchedule implements CompactionSchedule {
   readonly #periodMs: number;
   readonly #sampleEveryMs: number;
   /** The minimum time between two compactions. */
   readonly #intervalMs: number;
-  /** The samples that have not expired, oldest first. */
-  readonly #samples: { readonly atMs: number; readonly revision: number }[] = [];
+  /** The newest sample that has expired is kept, because the member may stop before it has compacted. */
+  samples: readonly Sample[];
   #nextSampleAt = Number.NEGATIVE_INFINITY;
   #nextCompactionAt = Number.NEGATIVE_INFINITY;
   #expired = 0;
   #compacted = 0;
 
-  constructor(periodMs: number, sampleEveryMs: number, intervalMs: number) {
+  constructor(periodMs: number, sampleEveryMs: number, intervalMs: number, samples: readonly Sample[]) {
     this.#periodMs = periodMs;
     this.#sampleEveryMs = sampleEveryMs;
     this.#intervalMs = intervalMs;
+    this.samples = samples;
+  }
+
+  sample(nowMs: number, revision: number): void {
+    const { samples } = this;
+    if (revision <= (samples.at(-1)?.revision ?? 0)) return;
+    // Frequent restarts must not make the list grow, so a sample goes if its neighbors are close enough to each other.
+    const isRedundant = nowMs - (samples.at(-2)?.atMs ?? Number.NEGATIVE_INFINITY) < this.#sampleEveryMs;
+    this.samples = [...(isRedundant ? samples.slice(0, -1) : samples), { atMs: nowMs, revision }];
+    this.#nextSampleAt = nowMs + this.#sampleEveryMs;
   }
 
   due(nowMs: number, revision: number): number | null {
-    const samples = this.#samples;
-    if (nowMs >= this.#nextSampleAt) {
-      samples.push({ atMs: nowMs, revision });
-      this.#nextSampleAt = nowMs + this.#sampleEveryMs;
-    }
-    for (let oldest = samples[0]; oldest !== undefined && nowMs - oldest.atMs >= this.#periodMs; oldest = samples[0]) {
-      this.#expired = oldest.revision;
-      samples.shift();
-    }
+    if (nowMs >= this.#nextSampleAt) this.sample(nowMs, revision);
+    const newestExpired = this.samples.findLastIndex(({ atMs }) => nowMs - atMs >= this.#periodMs);
+    this.#expired = this.samples[newestExpired]?.revision ?? 0;
+    if (newestExpired > 0) this.samples = this.samples.slice(newestExpired);
     return nowMs >= this.#nextCompactionAt && this.#expired > this.#compacted ? this.#expired : null;
   }
 
@@ -104,19 +121,23 @@ class PeriodicSchedule implements CompactionSchedule {
   }
 }
 
-/** Keeps a number of revisions. Checks every five minutes. */
+/** Keeps a number of revisions. Checks at startup, and then every five minutes. */
 class RevisionSchedule implements CompactionSchedule {
+  readonly samples = [];
   readonly #revisions: number;
-  #nextAt: number;
+  /** Null until the first check. */
+  #nextAt: number | null = null;
   #compacted = 0;
 
-  constructor(revisions: number, nowMs: number) {
+  constructor(revisions: number) {
     this.#revisions = revisions;
-    this.#nextAt = nowMs + REVISION_INTERVAL_MS;
   }
+
+  sample(): void {}
 
   due(nowMs: number, revision: number): number | null {
     const wanted = revision - this.#revisions;
+    this.#nextAt ??= wanted > 0 ? nowMs : nowMs + REVISION_INTERVAL_MS;
     return nowMs >= this.#nextAt && wanted > this.#compacted ? wanted : null;
   }
 

@@ -15,10 +15,12 @@ import { Poll } from "../poll.js";
 import { type AutoCompaction, type CompactionSchedule, scheduleOf } from "./auto-compaction.js";
 import { freeCompacted } from "./free-compacted.js";
 import { LogPressure } from "./log-pressure.js";
+import { RevisionTimes } from "./revision-times.js";
 
 const CHECK_INTERVAL_MS = 100;
 /** While nothing is written, only the compaction schedule needs checks. */
 const IDLE_CHECK_INTERVAL_MS = 2000;
+const CLOSE_WAIT_MS = 1000;
 /**
  * Fractions of the quota. Early compaction starts when the data exceeds LOW_SPACE_RATIO, keeps KEPT_RATIO of history, and is
  * repeated only after WRITTEN_RATIO more has been written.
@@ -31,10 +33,12 @@ export interface SpaceOptions {
   readonly quotaBytes: number;
   /** Null: history is compacted only when a client asks for it. */
   readonly autoCompaction: AutoCompaction | null;
+  /** The data directory, in which the schedule is stored. Without it, a restart begins the period again. */
+  readonly directory?: string;
   /** Writes wait while the in-memory log exceeds `maxLogBytes`. At most `maxWaitingBytes` of writes may wait. */
   readonly maxLogBytes: number;
   readonly maxWaitingBytes: number;
-  /** Called if `autoCompaction` is invalid, and at most once a minute when history is compacted early. */
+  /** Called at most once a minute when history is compacted early, and if `close` leaves a compaction unfinished. */
   readonly warn?: (message: string) => void;
 }
 
@@ -43,10 +47,14 @@ export class DataQuota {
   readonly #node: RaftNode<KvMachine>;
   readonly #memberId: bigint;
   readonly #schedule: CompactionSchedule | null;
+  readonly #times: RevisionTimes | null;
   readonly #pressure: LogPressure;
   readonly #nowMs: () => number;
   readonly #warn: (message: string) => void;
+  readonly #warnAtClose: SpaceOptions["warn"];
   readonly #poll: Poll;
+  /** Once set, the directory may belong to another process. */
+  #isClosed = false;
   #seenRevision = 0;
   /** The store at the last check. Installing a snapshot replaces it. */
   #machine: KvMachine | null = null;
@@ -56,12 +64,14 @@ export class DataQuota {
   #raising: Promise<void> | null = null;
 
   constructor(node: RaftNode<KvMachine>, memberId: bigint, options: SpaceOptions, nowMs = (): number => performance.now()) {
-    const { quotaBytes, autoCompaction, maxLogBytes, maxWaitingBytes } = options;
+    const { quotaBytes, autoCompaction, directory, maxLogBytes, maxWaitingBytes } = options;
     this.quotaBytes = quotaBytes;
     this.#pressure = new LogPressure(maxLogBytes, maxWaitingBytes, () => node.status().logBytesInMemory);
     this.#node = node;
     this.#memberId = memberId;
-    this.#schedule = autoCompaction === null ? null : scheduleOf(autoCompaction, nowMs());
+    this.#times = directory === undefined ? null : new RevisionTimes(directory, node.status().clusterId, nowMs);
+    this.#schedule = autoCompaction === null ? null : scheduleOf(autoCompaction, this.#times?.load());
+    this.#warnAtClose = options.warn;
     this.#nowMs = nowMs;
     // A late sample and a late compaction both lengthen the retention.
     const idleMs = autoCompaction?.mode === "periodic" ? autoCompaction.periodMs / 100 : IDLE_CHECK_INTERVAL_MS;
@@ -75,10 +85,35 @@ export class DataQuota {
 
   start(): void {
     this.#poll.start();
+    if (this.#schedule !== null) this.check().catch(ignore);
   }
 
   stop(): void {
     this.#poll.stop();
+  }
+
+  /** Stores the final revision, and waits briefly for a compaction that is due. Call it after `stop`, and before the node closes. */
+  async close(): Promise<void> {
+    const schedule = this.#schedule;
+    if (schedule === null) return;
+    const known = this.#machine;
+    const due = schedule.due(this.#nowMs(), known?.currentRevision ?? 0);
+    // A member that is still replaying its log, or waiting for its cluster, is waited for only if it has overdue work.
+    if (known !== null || due !== null) {
+      const isInTime = await settlesWithin(this.#finish(schedule), CLOSE_WAIT_MS);
+      if (!isInTime && due !== null && due > (known?.compactedRevision ?? 0))
+        this.#warnAtClose?.(
+          `the store closed before its history was compacted up to revision ${due}, so deleted values remain until the next start. If that recurs, keep the store open for longer`,
+        );
+    }
+    this.#isClosed = true;
+    await this.#times?.idle;
+  }
+
+  async #finish(schedule: CompactionSchedule): Promise<void> {
+    const facts = await this.#now(factsOf);
+    schedule.sample(this.#nowMs(), facts.revision);
+    await this.#compactIfDue(schedule, facts);
   }
 
   /** Call it after the store has applied commands or restored a snapshot. */
@@ -117,7 +152,7 @@ export class DataQuota {
 
   /** Called periodically: compacts, frees memory, and raises the alarm. */
   async check(): Promise<void> {
-    const { size, isFull, revision, isSweeping } = await this.#now((machine) => {
+    const { size, isFull, revision, compacted, isSweeping } = await this.#now((machine) => {
       this.#machine = machine;
       return factsOf(machine);
     });
@@ -128,10 +163,19 @@ export class DataQuota {
     if (this.#isShort(size)) void this.#freeSpace(KEPT_RATIO);
     else if (isSweeping && this.#freeing === null) await freeCompacted(this.#node);
     if (size > this.quotaBytes && !isFull && !(await this.#hasSpaceFor(0))) await this.#raise();
-    const due = this.#schedule?.due(this.#nowMs(), revision) ?? null;
+    if (this.#schedule !== null) await this.#compactIfDue(this.#schedule, { revision, compacted });
+  }
+
+  async #compactIfDue(
+    schedule: CompactionSchedule,
+    { revision, compacted }: Pick<Facts, "revision" | "compacted">,
+  ): Promise<void> {
+    if (this.#isClosed) return;
+    const due = schedule.due(this.#nowMs(), revision);
+    this.#times?.save(schedule.samples);
     if (due === null || this.#node.status().role !== "leader") return;
-    await this.#compact(due);
-    this.#schedule?.done(this.#nowMs(), due);
+    if (due > compacted) await this.#compact(due);
+    schedule.done(this.#nowMs(), due);
   }
 
   #isShort(size: number): boolean {
@@ -222,6 +266,16 @@ function factsOf(machine: KvMachine): Facts {
     isSweeping: machine.sweeping,
     isFull: machine.alarms.some(({ type }) => type === "NOSPACE"),
   };
+}
+
+function settlesWithin(work: Promise<unknown>, ms: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => resolve(false), ms);
+    void work.catch(ignore).finally(() => {
+      clearTimeout(timer);
+      resolve(true);
+    });
+  });
 }
 
 /** The node is closing, or there is no leader now. The next check tries again. */
