@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { defineMachine, openRaftHost, openRaftNode } from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes, until } from "@quorate/test-support";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { openStore } from "../../src/index.js";
 import { quorate } from "../embedded/commands.js";
 
@@ -95,4 +95,34 @@ test("a store purges by itself within its period", async () => {
     () => "a pass",
   );
   expect(await store.get("key")).toBe("1");
+});
+
+test("a node and a store that close at once erase a deleted value on later days, and not before its time", async () => {
+  const { cwd, options } = await setUp();
+  const [{ cluster, ...own } = expect.fail()] = options;
+  const now = Date.now.bind(Date);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const holdersAfterRun = async (hours: number): Promise<boolean[]> => {
+    vi.spyOn(Date, "now").mockImplementation(() => now() + hours * 3_600_000);
+    {
+      await using store = await openStore({ directory: join(cwd, "store"), logger });
+      await using node = await openRaftNode({ ...own, cluster: cluster.slice(0, 1) });
+      if (hours === 0) {
+        await notes.client(node, PATIENT).add(SECRET);
+        await notes.client(node, PATIENT).take();
+        await store.put("ann", SECRET);
+        await store.delete("ann");
+        await store.put("other", "");
+      }
+    }
+    return ["a", "store"].map((name) => holding(join(cwd, name), SECRET).length > 0);
+  };
+  expect(await holdersAfterRun(0)).toEqual([true, true]);
+  expect(await holdersAfterRun(0.5)).toEqual([true, true]);
+  // A slow disk can leave the work of one run to the next.
+  let days = 0;
+  await until(
+    async () => !(await holdersAfterRun(24 * ++days)).includes(true),
+    () => "the erasure",
+  );
 });

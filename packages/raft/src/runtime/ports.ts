@@ -22,7 +22,7 @@ export interface Clock {
   now(): Micros;
   /** The calendar date and time in ISO 8601. It only labels backups, which have no date if the method is absent. */
   date?(): string;
-  /** The same time in whole seconds since 1970. Only the metric of the last backup uses it, and is absent without it. */
+  /** The same time in whole seconds since 1970. Without it, the last backup has no metric, and purges are scheduled by `now`, and never at startup. */
   unixSeconds?(): number;
   /** Calls back once when `now() >= at`, never before the call returns. */
   setTimer(at: Micros, callback: () => void): TimerHandle;

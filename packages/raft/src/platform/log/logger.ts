@@ -66,6 +66,7 @@ function hazardReporter(report: (message: string) => void): (node: Group | undef
 /** Logs the events of an open node until it stops. Without a logger, `onHazard` gets the warnings that put data at risk. */
 export function logNode(node: Group, write: WriteLog | null, onHazard = emitWarning): EventLog | null {
   if (write === null) {
+    node.hostProcess.onHazard = onHazard;
     const reportHazards = hazardReporter(onHazard);
     reportHazards(node);
     node.onEvent = (event) => (event.type === "warning" ? reportHazards(node) : warnOfDivergence(event));

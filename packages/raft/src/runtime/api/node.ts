@@ -552,7 +552,8 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
   events(options?: EventOptions): AsyncIterableIterator<NodeEvent> & AsyncDisposable;
   /**
    * Transfers leadership if this node leads, lets pending commands finish, settles all other calls, and releases the data
-   * directory and the port. It is safe to call more than once.
+   * directory and the port. If an automatic purge is in progress, the node first keeps running for up to a second. It is safe to call
+   * more than once.
    *
    * ```ts
    * process.once("SIGTERM", () => void node.close());

@@ -452,7 +452,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     const { disk } = this.#ports;
     const handsOver = true;
     const release = function* (): Task<void> {
-      if (node !== null) yield* perform((done) => node.close(() => done(null), handsOver));
+      if (node !== null) yield* perform((done) => node.hostProcess.beforeClose(() => node.close(() => done(null), handsOver)));
       if (port !== null) yield* perform((done) => port.close(() => done(null)));
       yield* perform((done) => updates.run(() => perform((unlocked) => disk.unlock(unlocked)), done));
     };

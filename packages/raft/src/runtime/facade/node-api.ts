@@ -46,6 +46,7 @@ import { type ClientSession, openClientSession } from "../group/sessions/client-
 import { relayCommand } from "../group/sessions/relay.js";
 import { metricsOf } from "../group/status/metrics.js";
 import { probeReadiness } from "../group/status/readiness.js";
+import { GROUP } from "../log/group-log.js";
 import { type AsyncScope, contextsOf } from "../ports.js";
 import { membershipApi } from "./membership-api.js";
 import { promised, promisedInPlace, rejectedLater, rejecting, type Submit } from "./promised.js";
@@ -109,7 +110,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
 
   function close(options?: CloseOptions): Promise<void> {
     const { handOver = true } = optionsOf("close", options);
-    closing ??= new Promise((resolve) => contexts.detached(() => node.close(resolve, handOver)));
+    closing ??= new Promise((resolve) => contexts.detached(() => closeNode(node, handOver, resolve)));
     return closing;
   }
 
@@ -150,6 +151,11 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
   };
   GROUPS.set(api, node);
   return Object.assign(api, { [LOG_WARNING]: (message: string) => warnThroughLogger(node, message) });
+}
+
+function closeNode(node: Group, handOver: boolean, done: () => void): void {
+  if (node.number === GROUP) node.hostProcess.beforeClose(() => node.close(done, handOver));
+  else node.close(done, handOver);
 }
 
 /** The query runs in its caller's async context. */

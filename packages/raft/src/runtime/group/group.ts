@@ -60,6 +60,9 @@ export interface GroupProcess extends ProcessServices {
   readonly firstStorage: NodeStorage | null;
   /** True if the `onEvent` listeners of its groups write to the application's logger. */
   hasLogger?: boolean;
+  /** Without a logger, this gets the warnings that a program must not miss. */
+  onHazard?: (message: string) => void;
+  beforeClose(done: () => void): void;
   checkPeers(addresses: readonly string[], done: (error: RaftError | null) => void): void;
   purge(timeoutMs: number | undefined, settle: Settle<PurgeResult>): GiveUp | null;
   storageOf(group: StoredGroup): Task<NodeStorage>;

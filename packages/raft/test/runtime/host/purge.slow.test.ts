@@ -7,8 +7,10 @@ import { createHostApi, type RaftHost } from "../../../src/runtime/facade/raft-h
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import { openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
 import type { RaftError } from "../../../src/runtime/index.js";
+import { replaceFile } from "../../../src/runtime/log/replace-file.js";
+import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { RecoveryWorld, upTo } from "./recovery-world.js";
-import { commandOf, Ledger, VirtualHosts, type VirtualHostsOptions } from "./virtual-hosts.js";
+import { commandOf, Ledger, type VirtualHost, VirtualHosts, type VirtualHostsOptions } from "./virtual-hosts.js";
 
 const SECRET = "a private complaint";
 const NAME = "ann@example.com";
@@ -37,8 +39,16 @@ class Notes extends Ledger {
 const withText = (value: number, text: string): Uint8Array => Buffer.concat([commandOf(value), Buffer.from(text)]);
 
 class World extends RecoveryWorld {
+  /** Applies from a host's next start. */
+  hasWallClock = false;
+
   constructor(options: VirtualHostsOptions["options"] = {}, names = "abc", isOnDisk = false) {
     super(names, isOnDisk ? (_group, id) => `${id}` : null, false, { stateMachine: () => new Notes(), ...options });
+  }
+
+  protected override createClock(at: VirtualHost): VirtualClock {
+    const clock = super.createClock(at);
+    return this.hasWallClock ? Object.assign(clock, { unixSeconds: () => Math.floor(this.now) }) : clock;
   }
 
   /** Every timeout of the harness is scaled to the election timeout. */
@@ -441,6 +451,67 @@ describe("without a call", () => {
       world.run(10_000);
     }
     expect(world.holding(SECRET)).toEqual([]);
+  });
+
+  /** Restarts host a, and closes it as soon as it is open. Returns the milliseconds that closing took. */
+  async function runBriefly(world: World, purgedAt: string | null): Promise<number> {
+    world.hasWallClock = true;
+    world.kill("a");
+    if (purgedAt !== null) world.finish(replaceFile(world.at("a").virtualDisk.mount(), "purged", Buffer.from(purgedAt)));
+    world.restart("a");
+    const { host } = world.at("a");
+    const began = world.now;
+    let stoppedAt = Number.NaN;
+    host.root.whenStopped.add(() => {
+      stoppedAt = world.now;
+    });
+    await world.settle(createHostApi(host).close({ handOver: false }));
+    return (stoppedAt - began) * 1000;
+  }
+
+  test("an overdue purge starts at startup, and close waits for it", async () => {
+    const world = new World({ ...DEFAULT_LOG, purgePeriodMs: 64_000 }, "a");
+    world.supersede("g");
+    expect(await runBriefly(world, null)).toBeLessThan(250);
+    expect(world.holding(SECRET)).not.toEqual([]);
+    // Virtual time passes only while something is scheduled.
+    world.scheduler.schedule(40_000_000, () => undefined);
+    world.run(40_000);
+    await runBriefly(world, null);
+    expect([world.holding(SECRET), world.warnings("a")]).toEqual([[], expect.not.stringContaining("purge")]);
+  });
+
+  test.each(["9000000000000", "damaged"])("a stored time of %s makes a purge due", async (purgedAt) => {
+    const world = new World(DEFAULT_LOG, "a");
+    world.supersede("g");
+    await runBriefly(world, purgedAt);
+    expect(world.holding(SECRET)).toEqual([]);
+  });
+
+  test("close waits only a second, and warns, and the next start purges", async () => {
+    const world = new World(DEFAULT_LOG);
+    world.supersede("g");
+    for (const name of "bc") world.kill(name);
+    expect(await runBriefly(world, "damaged")).toSatisfy((ms: number) => ms >= 1000 && ms < 1300);
+    expect(world.warnings("a")).toContain("closed before its automatic purge had finished");
+    for (const name of "bca") world.restart(name);
+    world.run(10_000);
+    expect(world.holding(SECRET, "a")).toEqual([]);
+  });
+
+  test("a member that returns late also erases what was deleted while it was down", () => {
+    const world = new World({ ...DEFAULT_LOG, purgePeriodMs: 640_000 });
+    world.create("a", "g");
+    world.note("g", 1, SECRET);
+    world.values("c", "g");
+    world.run(50_000);
+    world.kill("c");
+    world.note("g", 2, "withdrawn");
+    world.run(330_000);
+    world.hasWallClock = true;
+    world.restart("c");
+    world.run(10_000);
+    expect(world.holding(SECRET, "c")).toEqual([]);
   });
 
   test("a pass that could not finish is reported, and repeated within the period", () => {

@@ -1,7 +1,7 @@
 /**
  * One *pass* removes from a member's directory everything that was superseded before the pass began:
  *
- * 1. If `purge` has asked for it, every replica catches up with its leader. A scheduled pass leaves late commands to the next one.
+ * 1. If `purge` has asked for it, or the member has just started, every replica catches up with its leader. Any other pass leaves late commands to the next one.
  * 2. Sessions and idempotency keys whose time is up expire, with their results.
  * 3. A host waits briefly for the groups that are starting, or whose data is about to be deleted.
  * 4. The log seals its segment.
@@ -36,12 +36,12 @@ export interface PassParts {
 }
 
 /** Returns the log's `changes` that the pass has covered. Throws if it has to give up. */
-export function* runPass(parts: PassParts, isRequested: boolean, findings: Findings): Task<number> {
+export function* runPass(parts: PassParts, catchesUp: boolean, findings: Findings): Task<number> {
   const { root, groups, log, host } = parts;
   const behind = new Set<Group>();
   const prepare = function* (node: Group): Task<void> {
     if (node.running === null || node.isNonMember) return;
-    if (isRequested && !(yield* catchUp(node))) behind.add(node);
+    if (catchesUp && !(yield* catchUp(node))) behind.add(node);
     else yield* expireResults(node);
   };
   // The list comes first, because it says which of the other groups were removed.
@@ -95,10 +95,13 @@ function* forEach(nodes: readonly Group[], body: (node: Group) => Task<void>, ma
   );
 }
 
-/** Groups that begin to change later do not prolong the wait. */
+/** Groups that begin to change later do not prolong the wait. Progress does, because a host may be opening thousands of groups. */
 function* settle(root: Group, host: HostPurge): Task<void> {
   const changing = (): readonly IdleData[] => host.idleData().filter(({ change }) => change !== "none");
   const awaited = new Set(changing().map(({ group }) => group));
-  const deadline = root.clock.now() + SETTLE_TIMEOUTS * root.options.electionTimeoutMs * 1000;
-  while (root.clock.now() < deadline && changing().some(({ group }) => awaited.has(group))) yield* pause(root);
+  for (let least = Number.POSITIVE_INFINITY, deadline = 0; ; yield* pause(root)) {
+    const left = changing().filter(({ group }) => awaited.has(group)).length;
+    if (left < least) [least, deadline] = [left, root.clock.now() + SETTLE_TIMEOUTS * root.options.electionTimeoutMs * 1000];
+    if (left === 0 || root.clock.now() >= deadline) return;
+  }
 }

@@ -1,6 +1,7 @@
 /**
  * Keeps the promise that a running member holds no superseded data for longer than `purgePeriodMs`. It runs one pass (pass.ts) at a
- * time: when schedule.ts says so and there may be something to remove, and whenever `purge` asks for one (purge-calls.ts).
+ * time: when schedule.ts says so and there may be something to remove, and whenever `purge` asks for one (purge-calls.ts). A
+ * program may run for only a moment at a time, so the first check is at startup, and `close` waits briefly for a pass that is due.
  */
 import type { Group } from "../../group/group.js";
 import type { Disk } from "../../ports.js";
@@ -16,21 +17,57 @@ interface Parts extends Omit<PassParts, "log"> {
   readonly root: Group;
   readonly disk: Disk;
   readonly directory: Directory;
+  /** The result of `readPurgedAt`. Undefined without a wall clock, because no other clock tells whether a pass is overdue at startup. */
+  readonly purgedAt: number | null | undefined;
 }
+
+const CLOSE_WAIT_MICROS = 1_000_000;
+const UNFINISHED =
+  "this member closed before its automatic purge had finished, so deleted data may remain on disk until the next start. If the program always closes this soon, await purge() first";
 
 export class Purger {
   readonly #parts: Parts;
   readonly #passes = new OneByOne();
   /** Those who wait for a pass that has not begun. They share it. */
   #waiting: ((findings: readonly PurgeFinding[]) => void)[] = [];
-  /** See schedule.ts. Null until the first check has read it. */
-  #purgedAt: number | null = null;
+  /** See schedule.ts. Null until a new directory has stored it. */
+  #purgedAt: Parts["purgedAt"];
   /** The log's `changes` at the last complete pass. What an earlier process has left is unknown. */
   #cleanAt: number | null = null;
+  /** Those who wait for the scheduled pass that is due or in progress. Null if there is none. */
+  #closing: (() => void)[] | null = null;
+  /** `close` has stopped waiting. The pass may then miss the groups that close, so it must not count as complete. */
+  #isAbandoned = false;
 
   constructor(parts: Parts) {
+    const { root, purgedAt } = parts;
     this.#parts = parts;
-    this.#checkLater();
+    this.#purgedAt = purgedAt;
+    if (purgedAt != null && isDue(root.options.purgePeriodMs, purgedAt, wallMs(root.clock))) this.#closing = [];
+    if (purgedAt === undefined) this.#checkLater();
+    else root.timers.create().nextTurnIfIdle(() => this.#checkNow(true));
+  }
+
+  /** Calls back when no scheduled pass is in progress, which is usually at once. After a second, it warns and calls back anyway. */
+  beforeClose(done: () => void, warn: (message: string) => void): void {
+    const { root } = this.#parts;
+    const waiting = this.#closing;
+    if (waiting === null || root.hasStopped) return done();
+    waiting.push(done);
+    root.whenStopped.add(() => this.#releaseClosing());
+    root.timers.after(CLOSE_WAIT_MICROS, () => {
+      if (this.#closing !== waiting) return;
+      this.#isAbandoned = true;
+      warn(UNFINISHED);
+      this.#releaseClosing();
+    });
+  }
+
+  #releaseClosing(): void {
+    const waiting = this.#closing ?? [];
+    this.#closing = null;
+    // The caller may be in the middle of a pass, or of a stop.
+    for (const done of waiting) this.#parts.root.clock.setImmediate(done);
   }
 
   /** Calls back after a pass that begins after this call, unless the member stops. */
@@ -44,25 +81,31 @@ export class Purger {
 
   *#serveWaiting(): Task<void> {
     const waiting = this.#waiting.splice(0);
-    const { all } = yield* this.#pass(true);
+    const { all } = yield* this.#pass("requested");
     if (!this.#parts.root.hasStopped) for (const done of waiting) done(all);
   }
 
   #checkLater(): void {
     const { timers, options } = this.#parts.root;
+    timers.after(checkIntervalMs(options.purgePeriodMs) * 1000, () => this.#checkNow(false));
+  }
+
+  #checkNow(isAtStartup: boolean): void {
     // A check that fails is repeated by the next one.
-    timers.after(checkIntervalMs(options.purgePeriodMs) * 1000, () =>
-      this.#passes.run(
-        () => this.#check(),
-        () => this.#checkLater(),
-      ),
+    this.#passes.run(
+      () => this.#check(isAtStartup),
+      () => {
+        this.#releaseClosing();
+        this.#checkLater();
+      },
     );
   }
 
-  *#check(): Task<void> {
+  *#check(isAtStartup: boolean): Task<void> {
     const { root, groups, disk, directory } = this.#parts;
-    if (!root.isUp) return;
-    this.#purgedAt ??= yield* readPurgedAt(disk);
+    // A new member may close before it is up, and must have stored a time by then.
+    if (!root.isUp && this.#purgedAt !== null) return;
+    if (this.#purgedAt === undefined) this.#purgedAt = yield* readPurgedAt(disk);
     const now = wallMs(root.clock);
     // A new directory, or one of an earlier release, gets half a period, so that a rolling upgrade does not purge on every member.
     if (this.#purgedAt === null) return yield* this.#record(now);
@@ -71,21 +114,22 @@ export class Purger {
       this.#purgedAt = now;
       return;
     }
-    const { isIncomplete, all } = yield* this.#pass(false);
+    this.#closing ??= [];
+    const { isIncomplete, all } = yield* this.#pass(isAtStartup ? "overdue" : "scheduled");
     // Without a leader, a warning would be reported as the reason why there is none.
     if (!isIncomplete || !root.isUp || root.leader() === null) return;
     const reasons = all.filter(({ kind }) => kind === "member" || kind === "replica").map(({ message }) => message);
     root.warning(`superseded data is still on disk, and the purge will be repeated: ${reasons.slice(0, 3).join("; ")}`);
   }
 
-  *#pass(isRequested: boolean): Task<Findings> {
+  *#pass(cause: "requested" | "overdue" | "scheduled"): Task<Findings> {
     const { root, disk, directory } = this.#parts;
     const findings = new Findings();
     const beganAt = wallMs(root.clock);
     this.#cleanAt = null;
     try {
-      const changes = yield* runPass({ ...this.#parts, log: directory.logPurge }, isRequested, findings);
-      if (isRequested) yield* findQuarantined(disk, findings);
+      const changes = yield* runPass({ ...this.#parts, log: directory.logPurge }, cause !== "scheduled", findings);
+      if (cause === "requested") yield* findQuarantined(disk, findings);
       if (!findings.isIncomplete) {
         yield* this.#record(beganAt);
         this.#cleanAt = changes;
@@ -101,7 +145,7 @@ export class Purger {
 
   *#record(time: number): Task<void> {
     const { root, disk, directory } = this.#parts;
-    if (root.hasStopped) return;
+    if (root.hasStopped || this.#isAbandoned) return;
     yield* directory.whileLocked(() => writePurgedAt(disk, time));
     this.#purgedAt = time;
   }

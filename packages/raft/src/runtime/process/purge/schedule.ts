@@ -35,12 +35,16 @@ export function forRetry(periodMs: number, now: number): number {
   return now - periodMs / 2 + periodMs / 8;
 }
 
-/** Null if there is no file. A damaged one makes a pass due. */
+/** Null if there is no file. One that is damaged or unreadable makes a pass due. */
 export function* readPurgedAt(disk: Disk): Task<number | null> {
-  const bytes = yield* ifThere(readWhole(disk, PATH, 32));
-  if (bytes === null) return null;
-  const text = decodeUtf8(bytes) ?? "";
-  return /^\d+$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY;
+  try {
+    const bytes = yield* ifThere(readWhole(disk, PATH, 32));
+    if (bytes === null) return null;
+    const text = decodeUtf8(bytes) ?? "";
+    return /^\d+$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY;
+  } catch {
+    return Number.POSITIVE_INFINITY;
+  }
 }
 
 export function writePurgedAt(disk: Disk, time: number): Task<void> {
