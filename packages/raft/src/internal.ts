@@ -26,6 +26,7 @@ export { dialAt, type LocalListener, listenAt } from "./platform/control/socket-
 export { isDirectoryLocked, lockDirectory } from "./platform/disk/directory-lock.js";
 export { locateFile } from "./platform/disk/disk.js";
 export { checkLeaderless, finishRecovery, planRecoveryInPlace, prepareRecovery } from "./platform/disk/in-place.js";
+export { checkBackupTarget } from "./platform/disk/paths.js";
 export { describeEvent, type EventLine, roleWord } from "./platform/log/event-lines.js";
 export { EventLog } from "./platform/log/event-log.js";
 export { emitWarning, WARNING_NAME } from "./platform/log/process-warning.js";

@@ -3,6 +3,7 @@
  * they cannot run while a node is using it.
  */
 import { EMPTY_BYTES } from "./core/types.js";
+import { checkBackupTarget } from "./platform/disk/paths.js";
 import { createClock, createDisk, createRandom, locateFile } from "./platform/index.js";
 import { checkFactory } from "./runtime/api/machine-factory.js";
 import { BOOLEAN, FUNCTION, numberFrom, objectOf, readOption, readOptions, STRING } from "./runtime/api/option-rules.js";
@@ -36,11 +37,12 @@ import {
   recoverDirectory as recoverOnDisk,
 } from "./runtime/offline/recover.js";
 import type { StateRewrite } from "./runtime/offline/rewrite.js";
-import { type DataSample, sampleBackup, sampleDirectory } from "./runtime/offline/sample.js";
+import { sampleDirectory } from "./runtime/offline/sample.js";
 import { lookingAt, type ScannedDirectory, scanDirectory } from "./runtime/offline/scan-directory.js";
 import type { NewCluster, NewClusterMade } from "./runtime/offline/source-state.js";
 import type { Fill } from "./runtime/process/backup-io.js";
 import { readBackup, writeBackup } from "./runtime/process/backup-io.js";
+import { type DataSample, sampleBackup } from "./runtime/process/data-sample.js";
 import { call, runTask, type Task } from "./runtime/task.js";
 
 export { Refusal } from "./runtime/api/refusal.js";
@@ -51,8 +53,8 @@ export type { InitialMember } from "./runtime/offline/migrate.js";
 export type { OfflineProgress } from "./runtime/offline/progress.js";
 export type { RecoveryMade, RecoveryPlan } from "./runtime/offline/recover.js";
 export type { StateRewrite } from "./runtime/offline/rewrite.js";
-export type { DataSample } from "./runtime/offline/sample.js";
 export type { ScannedDirectory } from "./runtime/offline/scan-directory.js";
+export type { DataSample } from "./runtime/process/data-sample.js";
 
 /** The result of `restoreDirectory`. */
 export type RestoreMade = NewClusterMade & { readonly backup: BackupSummary };
@@ -124,6 +126,7 @@ export async function backUpDirectory(
   checkPaths({ directory, file });
   options = readOptions("backUpDirectory", { ...PROGRESS, uncommitted: BOOLEAN, group: STRING }, options);
   const { uncommitted, group } = options;
+  await checkBackupTarget(file);
   const { disk, name } = locateFile(file);
   const takenAt = new Date().toISOString();
   const nonce = createRandom().nextUint32();
@@ -157,6 +160,7 @@ export async function writeBackupFile(
     }
   };
   try {
+    await checkBackupTarget(file);
     return await promised(() => writeBackup(observed(disk, options), name, fill, createRandom().nextUint32()));
   } finally {
     // After a failure, the stream would otherwise keep its snapshot on the disk.

@@ -1,6 +1,7 @@
 /** Opens a node, or a host of many groups, on the real ports, and wraps it in promises. */
 import { ControlSocket } from "./platform/control/control-socket.js";
 import { hostTarget, nodeTarget } from "./platform/control/targets.js";
+import { checkBackupTarget } from "./platform/disk/paths.js";
 import { createClock, createDisk, createRandom, createTransport, locateFile } from "./platform/index.js";
 import { logHost, logNode, warnThrough, writerOf } from "./platform/log/logger.js";
 import { detached, emptyContextReady } from "./platform/process/async-context.js";
@@ -12,6 +13,7 @@ import { MEMBER_ALIASES, type MemberOptions, resolveAliases } from "./runtime/ap
 import type { ObjectKinds } from "./runtime/api/object-kinds.js";
 import { FUNCTION, readOptions, STRING } from "./runtime/api/option-rules.js";
 import { HOST_OPTION_NAMES, OPTION_NAMES } from "./runtime/api/options.js";
+import type { LocateFile } from "./runtime/facade/backup-api.js";
 import type { RaftHost, RaftHostOptions } from "./runtime/facade/raft-host.js";
 import { createNodeApi, type Ports, type RaftNode, type RaftNodeOptions, type StateMachine } from "./runtime/index.js";
 import { createNodeHost } from "./runtime/process/node-host.js";
@@ -113,12 +115,16 @@ export async function openRaftHost<Machine extends StateMachine, Kinds extends O
       const write = writerOf(options.logger);
       logHost(host, write);
       const onMistake = write === null ? (message: string) => warnThrough(undefined, message) : undefined;
-      const [api, root] = [createHostApi<Machine, Kinds>(host, locateFile, onMistake), createNodeApi(host.root)];
+      const [api, root] = [createHostApi<Machine, Kinds>(host, locateBackup, onMistake), createNodeApi(host.root)];
       void socket.open(own, write, (group) => hostTarget(api, root, host, group));
       opened(api);
     });
     failIfTimersAreFrozen(host.root.clock, host.root);
   }).catch(rethrow);
+}
+
+function locateBackup(path: string): ReturnType<LocateFile> {
+  return { ...locateFile(path), checkTarget: () => checkBackupTarget(path) };
 }
 
 /** The sockets and timers that a node creates outlive the request that opens it. */

@@ -4,7 +4,7 @@ import { decodeConfiguration } from "../core/membership/configuration-codec.js";
 import type { Entry } from "../core/types.js";
 import { splitCommand } from "../machine/values/messages.js";
 import { describeCommands } from "../machine/versioned/describe-entry.js";
-import { isPartEntry } from "../machine/versioned/entries.js";
+import { isPartEntry } from "../runtime/api/versioned-data.js";
 import { decodeSessionEntry } from "../runtime/group/session-table/request.js";
 import { memberName } from "../runtime/member-id.js";
 

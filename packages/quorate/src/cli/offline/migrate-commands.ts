@@ -83,7 +83,10 @@ export function addImport(program: Command, take: (command: ImportCommand) => Pr
     .addOption(sameAs("--initial-cluster-token <text>", "--cluster-token", "clusterToken"))
     .option("--initial-advertise-peer-urls <url>", `this member's peer URL (default: as in --cluster, or ${DEFAULT_PEER_URL})`)
     .option("--skip-hash-check", "do not require a valid SHA-256 hash; needed for member/snap/db from an etcd data directory")
-    .option("--bump-revision <amount>", "required: 0 for a migration, or more than the number of revisions that clients may have seen since the snapshot")
+    .option(
+      "--bump-revision <amount>",
+      "required: 0 for a migration, or more than the number of revisions that clients may have seen since the snapshot",
+    )
     .option("--mark-compacted", MARK_OPTION)
     .option("--memory-bytes <n>", "the memory that the member may use (default: the limit of this process, container or machine)")
     .option("--json", JSON_OPTION)

@@ -1,13 +1,15 @@
 /** Runs `import` and `export`. */
+
 import { rm } from "node:fs/promises";
 import { importDirectory, loadBackup, loadDirectory, writeBackupFile } from "@quorate/raft";
-import { checkName, hexadecimal, incarnationText } from "@quorate/raft/internal";
+import { checkBackupTarget, checkName, hexadecimal, incarnationText } from "@quorate/raft/internal";
 import { etcdSnapshotChunks } from "../../api/maintenance/etcd-snapshot.js";
 import { availableMemory, type MemoryPlan, planMemory } from "../../server/memory/plan.js";
 import { contentsOf, exportingToEtcd, type StoreContents } from "../../store/etcd-snapshot/index.js";
 import { KvMachine } from "../../store/index.js";
 import { shortened } from "../etcd/peers.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
+import { shellWord } from "../output/advice.js";
 import { blobsOf, type Download, download } from "./download.js";
 import { readEtcdSnapshot, refuseExisting, refuseUnlessEtcdSnapshot, temporaryName, writeEtcdSnapshot } from "./etcd-file.js";
 import { kindOf, refuseUnlessBackup } from "./file-kind.js";
@@ -91,10 +93,6 @@ function nextSteps({ name, cluster, token, directory }: ImportCommand): readonly
   ];
 }
 
-function shellWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
-
 function contentsText({ revision, compactedRevision, keys, leases, users, roles, authEnabled }: StoreContents): string {
   const history = compactedRevision > 0 ? `history from ${compactedRevision}` : "full history";
   const counts = Object.entries({ key: keys, lease: leases, user: users, role: roles }).map(
@@ -112,6 +110,7 @@ interface Exported {
 export async function exportSnapshot(command: ExportCommand, host: OfflineHost): Promise<ExitCode> {
   const { file } = command;
   refuseExisting(file);
+  await checkBackupTarget(file);
   const { bytes, contents } = await withProgress(host, (progress) => exportFrom(command, progress));
   const lines = [
     `${file}: an etcd snapshot of ${bytes} bytes${contents === null ? "" : `: ${contentsText(contents)}`}`,

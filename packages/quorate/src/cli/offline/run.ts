@@ -18,6 +18,7 @@ import {
 } from "@quorate/raft";
 import {
   BLOCK_PATH,
+  checkBackupTarget,
   checkName,
   hexadecimal,
   incarnationText,
@@ -157,6 +158,7 @@ function backUpServer(source: Command<"backup">, file: string, host: OfflineHost
 async function backUp(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
   const { source, keep, group } = command;
   const uncommitted = command.local ?? command.uncommitted;
+  await checkBackupTarget(command.file);
   const file = keep === undefined ? command.file : await nextInSeries(command.file, group);
   // This comes first, because those files may occupy the space that the backup needs.
   const abandoned = await deleteAbandoned(file, keep !== undefined, host.warn);

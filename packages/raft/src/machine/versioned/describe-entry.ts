@@ -1,11 +1,12 @@
 /** Describes the log entries of a machine from `defineMachine`, for tools. */
 import { decoding } from "../../core/bytes.js";
+import { isPartEntry } from "../../runtime/api/versioned-data.js";
 import { decodeSessionRequest, type SessionRequest } from "../../runtime/group/session-table/request.js";
 import { defaultCodec } from "../values/codec.js";
 import { splitCommand } from "../values/messages.js";
 import { readBatch, type SlotRecord } from "./batch-entry.js";
 import { BRIEF, COMPLETE, describeChanges } from "./describe-changes.js";
-import { decodeChanges, decodeEffects, decodePart, isPartEntry } from "./entries.js";
+import { decodeChanges, decodeEffects, decodePart } from "./entries.js";
 
 export interface DescribedCommand {
   /** Starts with the command's name. */

@@ -6,11 +6,11 @@
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import { errorMessage } from "../../core/error-message.js";
+import { PART_PREFIX } from "../../runtime/api/versioned-data.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Change, type Move, NONE } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { memberInJson, writeChanges } from "../values/json-writer.js";
-import { COMMAND } from "../values/messages.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
 import type { StateTree } from "../values/state-tree.js";
 import { encodedLengthOf, readKey, type StoredKey, writeKey } from "./key-table.js";
@@ -67,17 +67,7 @@ const SWEEP = 8;
 const STEP_BYTES = { add: 13, remove: 9, version: 5, moves: 1, key: 1, sweep: 17 };
 const EMPTY = new Uint8Array(0);
 
-/**
- * A part looks like a command that no machine has, because its name is not valid UTF-8. A part is always the first entry of a versioned
- * machine, so a classic member of an earlier release stops there.
- */
-const PART_NAME = [...Buffer.from("versioned state"), 0xff];
-const PART_PREFIX = Uint8Array.of(COMMAND, PART_NAME.length, ...PART_NAME);
 export const PART_HEADER_BYTES = PART_PREFIX.length + 23;
-
-export function isPartEntry(data: Uint8Array): boolean {
-  return PART_PREFIX.every((byte, index) => data[index] === byte);
-}
 
 export function encodeEffects(
   { base, stamp }: Link,

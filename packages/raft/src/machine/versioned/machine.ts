@@ -20,6 +20,7 @@ import { shown } from "../../runtime/api/given-options.js";
 import { Refusal } from "../../runtime/api/refusal.js";
 import type { CommittedEntry, Results, StateMachine } from "../../runtime/api/state-machine.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
+import { isPartEntry, isVersionedSnapshot } from "../../runtime/api/versioned-data.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
 import { replay } from "../classic/replay.js";
 import { decodeClassicSnapshot } from "../classic/snapshot.js";
@@ -36,22 +37,13 @@ import type { Applied } from "./applied.js";
 import { Backlog } from "./backlog.js";
 import { applyBatch, slotsIn } from "./batch-entry.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
-import {
-  applyChanges,
-  type DecodedEffects,
-  decodeEffects,
-  decodePart,
-  isPartEntry,
-  type Link,
-  type Part,
-  type Step,
-} from "./entries.js";
+import { applyChanges, type DecodedEffects, decodeEffects, decodePart, type Link, type Part, type Step } from "./entries.js";
 import { KeyTable } from "./key-table.js";
 import { Leader } from "./leader.js";
 import { lendState, lentMachine } from "./lending.js";
 import { writableCopy } from "./migration.js";
 import { type Finish, runQuery } from "./query.js";
-import { type Header, IncomingState, isVersionedSnapshot, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
+import { type Header, IncomingState, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 import type { DefinedMachine } from "./types.js";
 
 const STALE_BASE = "the state changed before this command's changes were applied, so they were discarded: try again";

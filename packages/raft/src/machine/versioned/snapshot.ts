@@ -2,8 +2,10 @@
  * The snapshot of a versioned machine, and the whole states that its log carries in parts. Both are a stream of small records, so
  * writing or reading them never blocks for long. A record is its kind u8, its length u32 and its bytes.
  */
+
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
 import { BATCH_FORMAT } from "../../runtime/api/executor.js";
+import { SNAPSHOT_PREFIX } from "../../runtime/api/versioned-data.js";
 import { StreamParser } from "../../runtime/group/snapshots/snapshot-body.js";
 import { type Capture, emptyLike, TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
@@ -37,7 +39,6 @@ export interface SnapshotContents {
   readonly parts: readonly Uint8Array[];
 }
 
-const SNAPSHOT_PREFIX = Uint8Array.of(0xff, ...Buffer.from("QuorateMachine"));
 const FORMAT = 1;
 const CHUNK_BYTES = 1024 * 1024;
 const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7, steps: 8, keys: 9 } as const;
@@ -45,10 +46,6 @@ const RECORD_HEADER_BYTES = 5;
 const ITEM_RECORD_BYTES = 128 * 1024;
 const STEPS_PER_RECORD = 1024;
 const EMPTY = new Uint8Array(0);
-
-export function isVersionedSnapshot(firstChunk: Uint8Array): boolean {
-  return SNAPSHOT_PREFIX.every((byte, index) => firstChunk[index] === byte);
-}
 
 /** Cuts bytes into chunks of the size that a snapshot should have. */
 export function cut(bytes: Uint8Array, size = CHUNK_BYTES): Uint8Array[] {

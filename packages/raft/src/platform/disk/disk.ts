@@ -7,7 +7,7 @@
  * was open when it was written. file-calls.ts takes over when the thread pool is full.
  */
 import * as fs from "node:fs";
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { accelerateCrc32c } from "../../runtime/crc32c.js";
 import {
   type Disk,
@@ -21,6 +21,7 @@ import { createSimdFolder } from "../crc32c-simd.js";
 import { hasFreeDescriptors, lacksDescriptors } from "../process/descriptors.js";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.js";
 import { canBypassPool, type Done, fileCalls, realTimers } from "./file-calls.js";
+import { absolutePath } from "./paths.js";
 import { flushDirectory, retryWhileInUse } from "./windows.js";
 
 const WORDS: Readonly<Record<Exclude<DiskErrorCode, "OTHER">, string>> = {
@@ -203,7 +204,7 @@ export function createDisk(directory: string): Disk {
   // Every node and offline tool creates a disk before it computes a checksum.
   accelerateCrc32c(createSimdFolder);
   // Absolute, because the process may change its working directory.
-  const location = resolve(directory);
+  const location = absolutePath(directory);
   let lock: DirectoryLock | null = null;
   const at = (path: string): string => join(location, path);
   const checkLock = (): DiskError | null =>
@@ -307,7 +308,7 @@ export function createDisk(directory: string): Disk {
 
 /** Splits a file path into a Disk for its directory and a file name, so that Disk-based functions can work on a single file. */
 export function locateFile(file: string): { readonly disk: Disk; readonly name: string } {
-  const path = resolve(file);
+  const path = absolutePath(file);
   const at = (name: string): string => join(dirname(path), name);
   const link: Disk["link"] = (from, to, callback) => fileCalls.run("link", [at(from), at(to)], ended("link", at(to), callback));
   return { disk: { ...createDisk(dirname(path)), link }, name: basename(path) };

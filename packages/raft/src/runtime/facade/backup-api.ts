@@ -30,8 +30,12 @@ export interface RestoreGroupOptions {
   readonly signal?: AbortSignalLike;
 }
 
-/** Finds a file: its directory, and its name there. */
-export type LocateFile = (file: string) => { readonly disk: Disk; readonly name: string };
+/** Finds a file: its directory, and its name there. `checkTarget` rejects if no backup may be written to that path. */
+export type LocateFile = (file: string) => {
+  readonly disk: Disk;
+  readonly name: string;
+  readonly checkTarget?: () => Promise<void>;
+};
 
 export function backupApi<Machine extends StateMachine>(
   host: GroupHost<Machine>,
@@ -63,8 +67,9 @@ export function backupApi<Machine extends StateMachine>(
 
   return {
     backup: async (directory, given) => {
-      const { inside, disk } = locate("directory", directory);
+      const { inside, disk, checkTarget } = locate("directory", directory);
       const options = optionsOf("host.backup", given);
+      if (checkTarget !== undefined) await checkTarget();
       return await running(options, (run) => backups.backup(run, inside, disk, options.local === true));
     },
     restore: async (directory, given) => {

@@ -56,7 +56,7 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine, Ki
   readonly objects?: Kinds | undefined;
   /**
    * Creates an empty state machine for a group that is not an object. It is required without `objects`. A group's name can be reused after the group is removed, but its `id` never is,
-   * so an on-disk state machine must include `id` in its path.
+   * so an on-disk state machine must include `id` in its path. `restore` tries the backup of a `defineMachine` with the `id` 0.
    */
   readonly stateMachine?: ((group: string, id: number) => Machine) | undefined;
   /**
@@ -135,10 +135,10 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
    * ```
    */
   readonly objects: HostObjects<Kinds>;
-  /** Creates a group unless one with this name exists, and resolves with the group's node on this host. It waits for a removal or a restore of that name. */
+  /** Creates a group unless one with this name exists, and resolves with the group's node on this host. It waits for a removal or a restore of that name, and retries until `timeoutMs` if the hosts change their leader. */
   createGroup(name: string, options?: CreateGroupOptions): Promise<RaftNode<Machine>>;
   /**
-   * Saves every group into a directory of this host's machine, while the groups serve. The backup has every write that was acknowledged
+   * Saves every group into a directory of this host's machine, outside any data directory, while the groups serve. The backup has every write that was acknowledged
    * before the call, but each group is saved at its own moment. A complete backup is never overwritten. If some groups cannot be
    * saved, it saves the others, and rejects with the reason `groupsFailed`. You can repeat a call that has failed or was interrupted.
    *
@@ -153,8 +153,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
    * Restores all groups of a `backup`, and resolves once they serve. Until it has finished, nobody else can create groups, and calls
    * to missing groups wait. If it is interrupted, or rejects with the reason `groupsFailed`, repeat it on any host.
    *
-   * It changes nothing if a group with one of the names exists (`groupExists`), or if the backup is damaged or incomplete (a
-   * `Refusal`). `force` gives up the groups that the backup lacks, and restores the others.
+   * It changes nothing if a group with one of the names exists (`groupExists`), or if the backup is damaged, incomplete or
+   * from newer code (a `Refusal`). `force` gives up the groups that the backup lacks, and restores the others.
    *
    * ```ts
    * await host.restore("backups/monday", { onProgress: ({ done, groups }) => console.log(done, "of", groups) });
@@ -175,7 +175,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
    * reason `groupExists` if the name is in use, and with a `Refusal` if the backup is not intact, or is that of another kind of object.
    *
    * `replace` rolls an existing group back. That group serves until its replacement is stored, and routed calls then wait for the
-   * replacement. Without `placement`, a replacement keeps the voters, and a new group from a file has this host as its only voter.
+   * replacement. Without `placement`, a replacement keeps the voters, and a new group from a file gets those of `createGroup`.
    *
    * ```ts
    * await host.restoreGroup("orders", "backups/monday", { replace: true });
@@ -314,7 +314,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
   /** Streams the events of the host itself, without those of its groups. */
   events(): AsyncIterableIterator<NodeEvent> & AsyncDisposable;
   /**
-   * Runs the cleanups of `onReplica`, and waits up to two seconds for them. Then transfers leadership of the groups that this host
+   * Runs the cleanups of `onReplica`, and waits up to two seconds for them, and up to one for an automatic purge. Then transfers leadership of the groups that this host
    * leads, closes all groups, and releases the data directory and the port. It is safe to call more than once.
    */
   close(options?: CloseOptions): Promise<void>;
@@ -501,7 +501,7 @@ async function closeHost<Machine extends StateMachine>(
 ): Promise<void> {
   const cleanedUp = cleanUp(host.root, hooks);
   if (handOver && hooks.length > 0) await cleanedUp;
-  await new Promise<void>((resolve) => host.close(resolve, handOver));
+  await new Promise<void>((resolve) => host.root.hostProcess.beforeClose(() => host.close(resolve, handOver)));
   await cleanedUp;
 }
 

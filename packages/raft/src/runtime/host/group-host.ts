@@ -45,7 +45,7 @@ import { SilenceWatch } from "./health/silence-watch.js";
 import { type HostView, hasStarted, listOf, type Root } from "./host-view.js";
 import { DescriptorReserve } from "./lifecycle/descriptor-reserve.js";
 import { type HoldWeakly, holdStrongly } from "./lifecycle/foreign-nodes.js";
-import type { GroupRecord } from "./lifecycle/group-files.js";
+import type { GroupName, GroupRecord } from "./lifecycle/group-files.js";
 import { GroupPhases } from "./lifecycle/group-phases.js";
 import { type HostedGroup, LocalGroups } from "./lifecycle/local-groups.js";
 import { Reconciler } from "./lifecycle/reconciler.js";
@@ -342,7 +342,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
   #newNode(record: GroupRecord, isForeign: boolean): Group<Machine> {
     const { group: number, name, kind, founding } = record;
-    const newMachine = (): Machine => this.#newMachine(record);
+    const newMachine = (): Machine => this.newMachine(record, number);
     const newRaft = this.#options.newRaft?.bind(null, number);
     const host = this.#services;
     const node = new Group<Machine>(this.#process, { number, name, kind, founding, newMachine, newRaft, isForeign, host });
@@ -357,10 +357,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   }
 
   /** `Machine` does not describe an object's machine, but the program gets that only if it asks for the group by its name. */
-  #newMachine(record: GroupRecord): Machine {
-    const { group, name, kind } = record;
+  newMachine(record: GroupName, id: number): Machine {
+    const { name, kind } = record;
     const { newMachine, kinds } = this.#options;
-    if (kind === undefined && newMachine !== undefined) return newMachine(name, group);
+    if (kind === undefined && newMachine !== undefined) return newMachine(name, id);
     if (kind === undefined) throw new Error("this group is not an object, so the host needs the option stateMachine");
     const hooks = kinds.get(kind);
     if (hooks === undefined) throw new Error(lacksKind(kind));

@@ -1,78 +1,10 @@
-/** Reads the start of a node's data. Nothing on disk names the state machine, so a tool has to recognize it by its bytes. */
-import { EMPTY_BYTES, type Entry } from "../../core/types.js";
-import { decodeSessionEntry } from "../group/session-table/request.js";
-import { BodyReader } from "../group/snapshots/snapshot-body.js";
-import { positionIn, readBody, SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
+/** Reads the start of the data in a directory, as ../process/data-sample.ts does for a backup. */
+import { positionIn, SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { listFolder } from "../log/read.js";
 import type { Disk } from "../ports.js";
-import { readBackup } from "../process/backup-io.js";
+import { attempt, type DataSample, Sampler } from "../process/data-sample.js";
 import type { Task } from "../task.js";
-import type { FoundEntry } from "./found-log.js";
 import { scanDirectory } from "./scan-directory.js";
-
-const MAX_COMMANDS = 100;
-
-/** Bytes that a state machine wrote or was given. Data that cannot be read is left out. */
-export interface DataSample {
-  /** The first chunk of a snapshot, which is empty if the snapshot has none, or null if there is no snapshot. */
-  readonly chunk: Uint8Array | null;
-  /** The first 100 commands of the log, unless a chunk was found first. */
-  readonly commands: readonly Uint8Array[];
-}
-
-/** Thrown to stop reading once the sample is complete. */
-class SampleComplete extends Error {}
-
-class Sampler {
-  #chunk: Uint8Array | null = null;
-  readonly #commands: Uint8Array[] = [];
-  #body = new BodyReader();
-
-  get sample(): DataSample {
-    return { chunk: this.#chunk, commands: this.#commands };
-  }
-
-  *readBackup(disk: Disk, path: string): Task<void> {
-    const content = { snapshot: (bytes: Uint8Array) => this.#takeBody(bytes), entry: (entry: Entry) => this.#takeEntry(entry) };
-    const { snapshotBytes } = yield* readBackup(disk, path, content);
-    if (snapshotBytes > 0) this.#chunk = EMPTY_BYTES;
-  }
-
-  *readSnapshot(disk: Disk, path: string): Task<void> {
-    this.#body = new BodyReader();
-    yield* readBody(
-      disk,
-      path,
-      () => undefined,
-      (bytes) => this.#takeBody(bytes),
-    );
-    this.#body.finish();
-    this.#chunk = EMPTY_BYTES;
-  }
-
-  *readLog(disk: Disk): Task<void> {
-    for (const entry of (yield* scanDirectory(disk, () => true)).entries) this.#takeEntry(entry);
-  }
-
-  #takeBody(bytes: Uint8Array): undefined {
-    this.#chunk = this.#body.push(bytes.slice()).find(({ part }) => part === "machine")?.bytes ?? null;
-    if (this.#chunk !== null) throw new SampleComplete();
-  }
-
-  #takeEntry({ type, data }: Pick<FoundEntry, "type" | "data">): void {
-    const request = type === "session" ? decodeSessionEntry(data ?? EMPTY_BYTES) : null;
-    if (request?.kind === "command") this.#commands.push(request.command);
-    if (type === "command" && data !== null) this.#commands.push(data);
-    if (this.#commands.length >= MAX_COMMANDS) throw new SampleComplete();
-  }
-}
-
-/** Samples a backup. Never fails. */
-export function* sampleBackup(disk: Disk, path: string): Task<DataSample> {
-  const sampler = new Sampler();
-  yield* attempt(sampler.readBackup(disk, path));
-  return sampler.sample;
-}
 
 /** Samples a data directory, without locking it. Never fails. */
 export function* sampleDirectory(disk: Disk): Task<DataSample> {
@@ -81,15 +13,6 @@ export function* sampleDirectory(disk: Disk): Task<DataSample> {
     if (positionIn(name) !== null) yield* attempt(sampler.readSnapshot(disk, `${SNAPSHOT_FOLDER}/${name}`));
     if (sampler.sample.chunk !== null) return sampler.sample;
   }
-  yield* attempt(sampler.readLog(disk));
+  yield* attempt(sampler.readLog(scanDirectory(disk, () => true)));
   return sampler.sample;
-}
-
-/** Ignores errors, because the operation that follows reads the same data and explains what is wrong with it. */
-function* attempt<T>(task: Task<T>): Task<T | null> {
-  try {
-    return yield* task;
-  } catch {
-    return null;
-  }
 }

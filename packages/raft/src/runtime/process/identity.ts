@@ -10,7 +10,7 @@
  * A later format marks a host's directory, so that earlier releases refuse it. Each appends a byte, because the checksum does not cover
  * the format: 1 for format 3, which rules out releases up to 0.12.0, and 2 for format 4, which also rules out 0.13.0.
  */
-import { type ByteWriter, DecodeError } from "../../core/bytes.js";
+import { ByteReader, type ByteWriter, DecodeError } from "../../core/bytes.js";
 import type { Index } from "../../core/types.js";
 import { decodeOwnerBlock, encodeOwnerBlock, FORMAT_VERSION, OtherFormat, type Owner } from "../log/owner-block.js";
 import { ifThere, readWhole } from "../log/read.js";
@@ -43,7 +43,7 @@ export interface Identity extends Owner {
 /** Every host has the first mark, because it may store a placement. host/format-gate.ts decides on the second. */
 export const MARK = { placement: 1, departures: 2 } as const;
 
-const PATH = "identity";
+export const IDENTITY_PATH = "identity";
 const MAGIC = 0x44495551;
 
 /**
@@ -75,12 +75,17 @@ function decodeCopy(bytes: Uint8Array): Identity {
   return { ...owner, boot, founders, joined: own === undefined ? null : { takenInAt }, ...(mark !== 0 && { mark }) };
 }
 
+/** Recognizes the file by its magic number alone. */
+export function isIdentityFile(bytes: Uint8Array): boolean {
+  return bytes.length >= 4 && new ByteReader(bytes).u32() === MAGIC;
+}
+
 /** Both copies of the identity are corrupt. */
 export class DamagedIdentity extends Error {}
 
 /** Returns null if there is no identity file yet. Throws, with the remedy, if both copies are corrupt. */
 export function* readIdentity(disk: Disk): Task<Identity | null> {
-  const bytes = yield* ifThere(readWhole(disk, PATH, 2 * BLOCK_BYTES));
+  const bytes = yield* ifThere(readWhole(disk, IDENTITY_PATH, 2 * BLOCK_BYTES));
   if (bytes === null) return null;
   const errors: DecodeError[] = [];
   for (const at of [0, BLOCK_BYTES]) {
@@ -94,7 +99,7 @@ export function* readIdentity(disk: Disk): Task<Identity | null> {
   const other = errors.find((error) => error instanceof OtherFormat);
   if (other !== undefined) throw new Error(`${disk.location} ${other.message}. Nothing was changed`);
   throw new DamagedIdentity(
-    `${disk.location}/${PATH} is damaged in both copies (${errors[0]?.message}): this node's identity and votes are unknown. ${REMEDY}`,
+    `${disk.location}/${IDENTITY_PATH} is damaged in both copies (${errors[0]?.message}): this node's identity and votes are unknown. ${REMEDY}`,
   );
 }
 
@@ -104,5 +109,5 @@ export function* writeIdentity(disk: Disk, identity: Identity): Task<void> {
   const bytes = new Uint8Array(2 * BLOCK_BYTES);
   bytes.set(copy);
   bytes.set(copy, BLOCK_BYTES);
-  yield* replaceFile(disk, PATH, bytes);
+  yield* replaceFile(disk, IDENTITY_PATH, bytes);
 }

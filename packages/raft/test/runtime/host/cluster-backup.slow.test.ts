@@ -477,6 +477,28 @@ describe("a restore", () => {
   });
 });
 
+describe("a group from a file", () => {
+  const restoreFile = (world: BackupWorld, options = {}) =>
+    world.end(world.begin("a", (run, disk) => world.at("a").host.backups.restoreGroup(run, "g", disk, fileOf("A"), options)));
+
+  test("gets the voters of a created group", () => {
+    const world = new BackupWorld("abc", "", UNPLACED).with(BACKUP);
+    restoreFile(world);
+    expect(world.votersOf("g")).toBe("abc");
+    world.kill("a");
+    expect(world.valuesOf("g")).toEqual([NAMES.indexOf("A")]);
+  });
+
+  test("gets the running hosts if it replaces a group whose voters are all lost", () => {
+    const world = new BackupWorld("abc", "", UNPLACED).with(BACKUP);
+    world.create("c", "g", ["c"]);
+    world.kill("c");
+    world.run(5000);
+    restoreFile(world, { replace: true, force: true });
+    expect(world.votersOf("g")).toBe("ab");
+  });
+});
+
 describe("a replacement", () => {
   function changed(hosts = "abc", given = {}): BackupWorld {
     const world = filled(hosts, ["g"], given);

@@ -37,7 +37,7 @@ export function* restoreFrom(
 }
 
 /** Distributes a snapshot's chunks, and always holds back the state machine's latest one. */
-class Feed<Machine extends StateMachine> {
+export class Feed<Machine extends StateMachine> {
   readonly machine: Machine;
   readonly #sessions = new SessionRestore();
   #held: Uint8Array | null = null;

@@ -1,7 +1,7 @@
 /**
  * The calls that back up and restore a host's groups. A restore of a whole backup takes these steps:
  *
- * 1. It verifies the directory, and checks that the cluster can take all groups. Nothing has changed so far.
+ * 1. It verifies the directory, and checks that this host can load all groups, and that the cluster can take them. Nothing has changed so far.
  * 2. It opens the restore in the group list (../list/reservations.ts), so that nobody else can create groups.
  * 3. It restores the groups that are not done, a few at a time (group-restorer.ts).
  * 4. If all are done, it finishes the restore. Otherwise the restore stays open, and protects the names that are missing.
@@ -11,12 +11,14 @@ import { RaftError } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
 import { checkGroupName } from "../../api/options.js";
 import { Refusal } from "../../api/refusal.js";
+import type { StateMachine } from "../../api/state-machine.js";
 import { type GiveUp, unknownOutcome } from "../../group/outcomes.js";
 import { refuseIfStopped, submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import type { Disk } from "../../ports.js";
 import { type Fill, forEachChunk, readBackup } from "../../process/backup-io.js";
-import { runTask, type Task } from "../../task.js";
+import { asError, runTask, type Task, together } from "../../task.js";
+import { isBeingRemoved } from "../departures/marks.js";
 import { groupsText, hostsOf, isHostDown, isRemoved, listOf, started } from "../host-view.js";
 import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";
 import { refused } from "../list/group-calls.js";
@@ -26,6 +28,7 @@ import { awaitsRestore } from "../list/stand-in.js";
 import type { GroupLocator } from "../locating/group-locator.js";
 import type { GroupLocation } from "../locating/location.js";
 import { BackupRun, type BackupSubject, type ClusterBackup } from "./cluster-backup.js";
+import { tryBackup } from "./fill-group.js";
 import { type GroupBackup, GroupRestorer, groupExists, type RestorerParts, restoreIsOpen, takenOver } from "./group-restorer.js";
 import {
   type BackupProgress,
@@ -41,6 +44,10 @@ import { Run } from "./run.js";
 import { CHUNK_BYTES } from "./transfers.js";
 
 const MAX_CONCURRENT = 16;
+/** Each trial holds a whole state in memory. */
+const MAX_TRIALS = 4;
+/** No group that a program sees has this ID. */
+const TRIAL_ID = 0;
 const GIVEN_UP = "an earlier call with force has skipped it: restore it with restoreGroup and replace (--replace)";
 
 /** By name. */
@@ -66,6 +73,7 @@ export interface ReplaceOptions {
 interface Subject extends BackupSubject {
   readonly locator: GroupLocator;
   readonly hasStateMachine: boolean;
+  newMachine(group: GroupName, id: number): StateMachine;
 }
 
 export class BackupCalls {
@@ -169,7 +177,8 @@ export class BackupCalls {
     const left = new Map(
       usable.filter(({ name }) => open?.done.has(positions.get(name) ?? 0) !== true).map((each) => [each.name, each]),
     );
-    this.#checkRoom(list, [...left.values()], open === null);
+    yield* this.#checkCode(run, disk, [...left.values()]);
+    this.#checkRoom(listOf(started(this.#host.root)), [...left.values()], open === null);
     const { outcome } = yield* restorer.propose(
       run,
       encodeOpenRestore({ backup, owner: started(this.#host.root).running.raft.id }),
@@ -215,9 +224,29 @@ export class BackupCalls {
     yield* this.#restorer.awaitService(run, record, hosts);
   }
 
+  /** A group that this host's code cannot run would keep the restore open, and so block all creations. */
+  *#checkCode(run: Run, disk: Disk, groups: readonly SavedGroup[]): Task<void> {
+    const host = this.#host;
+    for (const { name, kind } of groups) this.#checkRunnable({ name, kind: kind ?? undefined });
+    const tryOne = function* ({ name, kind, file }: SavedGroup): Task<void> {
+      try {
+        run.check();
+        yield* tryBackup(host.root.clock, disk, file, () => host.newMachine({ name, kind: kind ?? undefined }, TRIAL_ID), run);
+      } catch (error) {
+        run.check();
+        throw new Refusal(
+          `this host cannot load the backup of ${shown(name)}: ${asError(error).message}. Nothing was changed. To give up that group instead, move ${disk.location}/${file} aside, and pass force (--force)`,
+        );
+      }
+    };
+    yield* together(
+      groups.map((group) => () => tryOne(group)),
+      MAX_TRIALS,
+    );
+  }
+
   /** Once the restore is open, a name that exists fails only its own group, and the operator can remove it without a race. */
   #checkRoom(list: GroupList, groups: readonly SavedGroup[], isFirst: boolean): void {
-    for (const { name, kind } of groups) this.#checkRunnable({ name, kind: kind ?? undefined });
     const existing = groups.filter(({ name }) => list.find(name) !== null).map(({ name }) => name);
     if (isFirst && existing.length > 0)
       throw new RaftError(
@@ -263,7 +292,7 @@ export class BackupCalls {
       const { head, checksum } = yield* readBackup(disk, file);
       if (head.kind === undefined && this.#host.find(name) === null) this.#checkNotAnObject(name);
       const backup = { name, kind: head.kind, checksum, read: readerOf(disk, file) };
-      return yield* this.restoreFrom(run, backup, options, [this.#host.root.options.id]);
+      return yield* this.restoreFrom(run, backup, options, null);
     }
     const { groups, missing } = yield* readManifest(disk);
     const saved = groups.find((group) => group.name === name);
@@ -280,7 +309,7 @@ export class BackupCalls {
     return yield* this.restoreFrom(run, backupIn(disk, saved), options, saved.members);
   }
 
-  /** Without placement, a replacement keeps the voters of the old group, and a new group gets `members`. */
+  /** Without placement, a replacement keeps the voters of the old group, and a new group gets `members`, or else those of `createGroup`. */
   *restoreFrom(run: Run, backup: GroupBackup, options: ReplaceOptions, members: readonly string[] | null): Task<GroupRecord> {
     const { root } = this.#host;
     const { name } = backup;
@@ -323,7 +352,12 @@ export class BackupCalls {
     const location = yield* run.wait<GroupLocation | null>((done) =>
       locator.locate(record, true, (error, found) => done(skipsLost ? null : error, found)),
     );
-    return (location?.voters ?? []).filter((name) => !(skipsLost && down.includes(name)));
+    if (!skipsLost) return location?.voters ?? [];
+    const survivors = (location?.voters ?? []).filter((name) => !down.includes(name));
+    if (survivors.length > 0) return survivors;
+    // The default voters would include the lost hosts, and a restore needs all its voters.
+    const { voters } = started(root).running.raft.configuration;
+    return voters.filter((id) => !isHostDown(root, id) && !isBeingRemoved(root, id)).map(memberName);
   }
 }
 

@@ -5,15 +5,21 @@
 import type { Configuration } from "../../../core/membership/configuration.js";
 import { EMPTY_BYTES, type Entry } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
+import { createMachine } from "../../api/machine-factory.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import { isPartEntry, isVersionedSnapshot } from "../../api/versioned-data.js";
 import type { Group } from "../../group/group.js";
 import { MachineRunner } from "../../group/machine/machine-runner.js";
 import { SessionTable } from "../../group/session-table/table.js";
 import { BackupReader, type BackupSummary } from "../../group/snapshots/backup-file.js";
-import { restoreFrom } from "../../group/snapshots/restore.js";
+import { Feed, restoreFrom } from "../../group/snapshots/restore.js";
 import { BodyReader } from "../../group/snapshots/snapshot-body.js";
 import type { SnapshotWriting } from "../../group/snapshots/snapshot-store.js";
 import type { NodeStorage } from "../../group/storage.js";
 import type { RecoveredGroup } from "../../log/group-log.js";
+import type { Clock, Disk } from "../../ports.js";
+import { readBackup } from "../../process/backup-io.js";
+import { sampleBackup } from "../../process/data-sample.js";
 import { asError, perform, type Task } from "../../task.js";
 import type { Cancellation } from "./cancellation.js";
 import type { JobContext } from "./transfers.js";
@@ -28,9 +34,7 @@ export function* fillGroup(
   job: JobContext,
 ): Task<{ readonly log: RecoveredGroup; readonly checksum: number }> {
   const entries: Entry[] = [];
-  const { head, last, checksum } = yield* receive(storage, founding, job, (entry) =>
-    entries.push(entry.type === "configuration" ? { ...entry, type: "noop", data: EMPTY_BYTES } : entry),
-  );
+  const { head, last, checksum } = yield* receive(storage, founding, job, (entry) => entries.push(withoutConfiguration(entry)));
   const hardState = { currentTerm: head.term, votedFor: null, commitIndex: last.index };
   yield* job.cancellation.wait((done) => {
     // A full disk is retried, and any other error stops the host, which cancels the job.
@@ -85,16 +89,57 @@ export function* tryLoading(
   try {
     const restored = start.index === 0 ? null : yield* restoreFrom(files, start, machine, (body) => clock.setImmediate(body));
     restored?.lastChunk();
-    const runner = new MachineRunner(machine, restored?.sessions ?? new SessionTable());
-    for (let from = 0; from < entries.length; from += ENTRIES_PER_TURN) {
-      yield* cancellation.wait((done) => clock.setImmediate(() => done(null)));
-      runner.apply(entries.slice(from, from + ENTRIES_PER_TURN), () => undefined);
-      while (runner.isBusy) runner.applyNext();
-    }
-    const refusal = executorOf(machine)?.refusal ?? null;
-    if (refusal !== null) throw new Error(refusal);
+    yield* tryEntries(clock, new MachineRunner(machine, restored?.sessions ?? new SessionTable()), entries, cancellation);
   } catch (error) {
     cancellation.check();
     throw new Error(`the state machine cannot load the backup: ${asError(error).message}`);
   }
+}
+
+/**
+ * Like `tryLoading`, for a backup that has no group yet. It skips the data of a byte-level state machine, which has no version, and
+ * whose factory may open a database for the group's ID.
+ */
+export function* tryBackup(
+  clock: Clock,
+  disk: Disk,
+  file: string,
+  newMachine: () => StateMachine,
+  run: Cancellation,
+): Task<void> {
+  const { chunk, commands } = yield* sampleBackup(disk, file);
+  if (chunk === null ? !commands.some(isPartEntry) : !isVersionedSnapshot(chunk)) return;
+  const machine = createMachine(newMachine);
+  if (machine.durable !== undefined) return machine.durable.close();
+  const [body, feed] = [new BodyReader(), new Feed(machine)];
+  const entries: Entry[] = [];
+  const { head } = yield* readBackup(disk, file, {
+    snapshot(bytes) {
+      for (const each of body.push(bytes)) feed.take(each);
+    },
+    entry: (entry) => entries.push(withoutConfiguration(entry)),
+  });
+  const restored = head.snapshot.index === 0 ? null : feed.finish();
+  restored?.lastChunk();
+  yield* tryEntries(clock, new MachineRunner(machine, restored?.sessions ?? new SessionTable()), entries, run);
+}
+
+/** Throws unless the state machine can apply the entries, and can then serve. */
+function* tryEntries(
+  clock: Clock,
+  runner: MachineRunner<StateMachine>,
+  entries: readonly Entry[],
+  cancellation: Cancellation,
+): Task<void> {
+  for (let from = 0; from < entries.length; from += ENTRIES_PER_TURN) {
+    yield* cancellation.wait((done) => clock.setImmediate(() => done(null)));
+    runner.apply(entries.slice(from, from + ENTRIES_PER_TURN), () => undefined);
+    while (runner.isBusy) runner.applyNext();
+  }
+  const refusal = executorOf(runner.machine)?.refusal ?? null;
+  if (refusal !== null) throw new Error(refusal);
+}
+
+function withoutConfiguration(entry: Entry): Entry {
+  return entry.type === "configuration" ? { ...entry, type: "noop", data: EMPTY_BYTES } : entry;
 }
