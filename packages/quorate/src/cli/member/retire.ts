@@ -71,7 +71,7 @@ class Progress {
   show({ remaining, stuckGroups }: RetirementProgress): void {
     const { print, redraw } = this.#output;
     const name = this.#name;
-    const stuck = stuckGroupLines(stuckGroups, this.#directory).map(printable);
+    const stuck = stuckGroupLines(stuckGroups, this.#directory);
     redraw?.("");
     if (this.#remaining === null)
       print(
