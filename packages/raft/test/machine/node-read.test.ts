@@ -68,6 +68,15 @@ describe.each([
     ["a Map", (accounts) => accounts, (result: Accounts) => result.values()],
     ["an iterator", (accounts) => accounts.values(), (result) => result],
     ["a function", (accounts) => ({ list: () => accounts.values() }), (result: { list(): number[] }) => result.list()],
+    [
+      "a getter",
+      (accounts) => ({
+        get balances() {
+          return [...accounts.values()];
+        },
+      }),
+      (result: { balances: number[] }) => result.balances,
+    ],
     ["a private field", (accounts) => new Report(accounts), (result: Report) => result.values()],
   ])("%s in the result", async (_kind, select, balancesIn) => {
     const { read, change } = await start({ bank: { accounts: new Map([["ada", 100]]), ...rest } });
@@ -102,8 +111,17 @@ test("a result keeps its shared references and cycles, and an error keeps its de
   expect([[...(result.first?.tags ?? [])], [...(details as Set<number>)]]).toEqual([[1], [1, 2]]);
 });
 
+test("a result does not change through a symbol key, or through a property that is not enumerable", async () => {
+  const { read, change } = await start({ tags: new Set([1]) });
+  const iterable = await read(({ tags }) => ({ [Symbol.iterator]: () => tags.values() }));
+  await change(({ tags }) => tags.add(2));
+  const { errors } = await read(({ tags }) => new AggregateError([tags]));
+  await change(({ tags }) => tags.add(3));
+  expect([[...iterable], [...(errors[0] as Set<number>)]]).toEqual([[1], [1, 2]]);
+});
+
 test("an object with many keys can be cloned, and does not change after it was returned", async () => {
-  const { read, change } = await start({ wide: {} as Record<string, number> });
+  const { read, change } = await start<{ wide: Record<string, number> }>({ wide: {} });
   await change(({ wide }) => Object.assign(wide, Object.fromEntries(Array.from({ length: 300 }, (_, key) => [`k${key}`, 0]))));
   const [clone, wide] = await read((state) => [structuredClone(state).wide, state.wide]);
   await change((state) => Object.assign(state.wide, { k0: 1 }));

@@ -56,12 +56,22 @@ function keepContainersOf(outcome: unknown, tree: StateTree): void {
     const kind = target instanceof Error ? "object" : kindOf(target);
     if (kind === null) return target instanceof Date || ArrayBuffer.isView(target) || isTemporal(target);
     if (target !== value || kind === "map" || kind === "set") found.push(value);
-    const members = kind === "object" ? Object.values(target) : (target as Iterable<unknown>);
+    const members = kind === "object" ? membersOf(target, target !== value) : (target as Iterable<unknown>);
     for (const member of members) if (++searched > MAX_SEARCHED || !search(member, depth + 1)) return false;
-    return !(target instanceof Error) || search(target.cause, depth + 1);
+    return true;
   };
   if (search(outcome, 0)) for (const container of found) tree.keep(container);
   else tree.keepAll();
+}
+
+/** A getter is not called, and counts as a function. The state's own objects have only enumerable data properties. */
+function membersOf(object: object, isGuarded: boolean): readonly unknown[] {
+  if (isGuarded) return Object.values(object);
+  return Reflect.ownKeys(object).map((key): unknown => {
+    const property: { readonly get?: unknown; readonly value?: unknown } = Reflect.getOwnPropertyDescriptor(object, key) ?? {};
+    // V8 gives every error a getter for its stack.
+    return key === "stack" && object instanceof Error ? undefined : (property.get ?? property.value);
+  });
 }
 
 /** A view of a machine for one query. It cannot apply anything, and shows no state once `isOver` returns true. */
