@@ -147,7 +147,10 @@ describe("compiler projects", () => {
 
   it("the base configuration includes neither Node nor DOM types", () => {
     const { compilerOptions } = readJsonWithComments("tsconfig.base.json") as Project;
-    expect(compilerOptions).toMatchObject({ types: [], lib: ["ES2023", "ESNext.Disposable"] });
+    expect(compilerOptions).toMatchObject({
+      types: [],
+      lib: ["ES2026", "ESNext.Disposable", "ESNext.Temporal", "ESNext.Date", "ESNext.Intl"],
+    });
   });
 
   it.each(FOLDERS)("%s compiles with only its permitted libraries and types", (folder) => {

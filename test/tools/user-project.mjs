@@ -44,7 +44,7 @@ export function tool(name, version, file) {
 export const RUNTIMES = {
   node: () => [process.execPath],
   bun: () => [tool("@oven/bun-linux-x64", "1.5.0", "bin/bun"), "--no-install"],
-  deno: () => [tool("@deno/linux-x64-glibc", "2.9.6", "deno"), "run", "--allow-all"],
+  deno: () => [tool("@deno/linux-x64-glibc", "2.9.11", "deno"), "run", "--allow-all"],
 };
 
 /**

@@ -49,7 +49,7 @@ export function launchChromium({
 }
 
 /**
- * An unpatched Firefox is driven through WebDriver BiDi. Playwright 1.65 and later need its command
+ * An unpatched Firefox is driven through WebDriver BiDi. Playwright 1.65 and 1.66 need its command
  * emulation.setMediaFeaturesOverride, which Firefox ESR 153 lacks. Without it, motion is reduced on every page.
  */
 export function launchBrowser(options: Downloads = {}): Promise<Browser> {

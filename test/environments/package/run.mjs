@@ -5,7 +5,7 @@ import { basename, join } from "node:path";
 import { check, pack, printTotals, run, tool } from "../../tools/user-project.mjs";
 
 const publint = [process.execPath, tool("publint", "0.3.25", "src/cli.js"), "run", "--strict"];
-const attw = [process.execPath, tool("@arethetypeswrong/cli", "0.18.5", "dist/index.js"), "--no-definitely-typed"];
+const attw = [process.execPath, tool("@arethetypeswrong/cli", "0.18.6", "dist/index.js"), "--no-definitely-typed"];
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-lint-"));
 try {

@@ -84,7 +84,7 @@ const TARGETS = {
   cjs: { command: (folder) => bundle(folder, "cjs", "--format=cjs"), refuses: { thread: /mark "quorate" as external/ } },
   windows: { command: () => ["env", "NODE_OPTIONS=--import=./like-windows.mjs", NODE, "app.mjs"] },
   bun: { command: () => [tool("@oven/bun-linux-x64", "1.5.0", "bin/bun"), "--no-install", "app.mjs"], refuses: NO_PSK },
-  deno: { command: () => [tool("@deno/linux-x64-glibc", "2.9.6", "deno"), "run", "--allow-all", "app.mjs"], refuses: NO_PSK },
+  deno: { command: () => [tool("@deno/linux-x64-glibc", "2.9.11", "deno"), "run", "--allow-all", "app.mjs"], refuses: NO_PSK },
 };
 
 const { values } = parseArgs({ options: { only: { type: "string" }, scenarios: { type: "string" } } });
@@ -99,7 +99,7 @@ const counts = { passed: 0, failed: 0 };
 const parent = mkdtempSync(join(tmpdir(), "quorate-portability-"));
 try {
   const folder = join(parent, "project");
-  install(folder, tool("@pnpm/exe.linux-x64", "12.30.1", "pnpm"));
+  install(folder, tool("@pnpm/exe.linux-x64", "12.32.0", "pnpm"));
   for (const [name, { command, refuses = {} }] of Object.entries(TARGETS).filter(([each]) => targets.includes(each))) {
     const words = command(folder);
     for (const scenario of scenarios) {

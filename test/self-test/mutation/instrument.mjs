@@ -43,7 +43,7 @@ function textAt(source, { start, end }) {
  */
 export async function instrument(files) {
   /** @type {unknown} */
-  const loaded = await import(pathToFileURL(tool("@stryker-mutator/instrumenter", "9.6.1", "dist/src/index.js")).href);
+  const loaded = await import(pathToFileURL(tool("@stryker-mutator/instrumenter", "10.3.0", "dist/src/index.js")).href);
   const stryker = /** @type {{ Instrumenter: new (logger: object) => Instrumenter }} */ (loaded);
   const instrumenter = new stryker.Instrumenter({ debug() {}, info() {}, warn: console.warn, isDebugEnabled: () => false });
   /** @type {Mutant[]} */

@@ -3,7 +3,7 @@
  * golden-jobs.ts lists the commands. `--update` records the current decisions: review them before you keep them.
  */
 import { replayScript, scriptsIn } from "@quorate/test-support";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseTicks } from "../../src/client/jobs/cron.js";
 import { decide, initialState } from "../../src/client/jobs/scheduler.js";
@@ -17,7 +17,7 @@ for (const { title, path, text } of scriptsIn(new URL("./scheduler/", import.met
     await expect(replayScript(text, (line) => jobs.run(line))).toMatchFileSnapshot(path);
   });
 
-test("the scheduler's invariants hold around changes of daylight saving time", () => {
+test("the scheduler's invariants hold around changes of daylight saving time", async () => {
   const changes = [
     ["Europe/Berlin", "2030-03-31T01:00Z"],
     ["Europe/Berlin", "2030-10-27T01:00Z"],
@@ -39,5 +39,5 @@ test("the scheduler's invariants hold around changes of daylight saving time", (
       expect(state.next).toBeGreaterThan(wallMs);
     }
   });
-  fc.assert(holds, { seed: 1, numRuns: 300 });
+  await fc.assert(holds, { seed: 1, numRuns: 300 });
 });

@@ -10,7 +10,7 @@
  */
 import { pathToFileURL } from "node:url";
 import { CLI, Processes, until } from "@quorate/test-support";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { RemoteChannel } from "../../src/client/transport/http2/remote-channel.js";
 import { Session } from "../../src/protocol/gen/session_pb.js";
@@ -305,7 +305,7 @@ test.skipIf(OLD === "")(
       fc.constantFrom("a", "b").map((key) => store.encodeCommand("put", encodePutRequest(putRequest({ key })))),
     );
     const bytesOf = (machine: store.KvMachine): string => Buffer.concat([...machine.snapshot()]).toString("base64");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 800, size: "max" }), (commands) => {
         const [ours, theirs] = [new store.KvMachine(), new other.KvMachine()];
         expect(applyAll(ours, commands)).toEqual(applyAll(theirs, commands));

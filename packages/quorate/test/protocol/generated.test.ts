@@ -1,7 +1,7 @@
 /** The hand-written codecs of the hot paths agree with the code that is generated from the .proto files. */
 
 import { type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import * as kv from "../../src/protocol/gen/kv_pb.js";
 import * as watch from "../../src/protocol/gen/watch_pb.js";
@@ -68,13 +68,13 @@ function agree<Value>(
   decode: (bytes: Uint8Array) => Value,
   fields: (value: Value) => unknown = (value) => value,
 ): void {
-  test(schema.name, () => {
+  test(schema.name, async () => {
     const property = fc.property(arbitrary, (value) => {
       const generated = fromBinary(schema, encode(value));
       expect(plain(generated)).toMatchObject(plain(fields(value)) as object);
       expect(plain(decode(toBinary(schema, generated, { writeUnknownFields: false })))).toEqual(plain(value));
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 }
 

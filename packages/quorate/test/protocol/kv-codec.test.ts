@@ -5,7 +5,7 @@
 
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobufjs from "protobufjs";
 import { describe, expect, it } from "vitest";
 import * as protocol from "../../src/protocol/index.js";
@@ -63,8 +63,8 @@ const responses = [
 ][];
 
 describe("requests", () => {
-  it.each(requests)("%s round-trips", (_name, arbitrary, encode, decode) => {
-    fc.assert(
+  it.each(requests)("%s round-trips", async (_name, arbitrary, encode, decode) => {
+    await fc.assert(
       fc.property(arbitrary, (request) => {
         expect(plain(decode(encode(request)))).toEqual(plain(request));
       }),
@@ -72,8 +72,8 @@ describe("requests", () => {
     );
   });
 
-  it.each(requests)("%s is encoded and decoded as protobufjs does", (name, arbitrary, encode, decode) => {
-    fc.assert(
+  it.each(requests)("%s is encoded and decoded as protobufjs does", async (name, arbitrary, encode, decode) => {
+    await fc.assert(
       fc.property(arbitrary, (request) => {
         const bytes = encode(request);
         const type = theirs(name);
@@ -89,8 +89,8 @@ describe("requests", () => {
 });
 
 describe("responses", () => {
-  it.each(responses)("%s round-trips", (_name, arbitrary, encode, decode) => {
-    fc.assert(
+  it.each(responses)("%s round-trips", async (_name, arbitrary, encode, decode) => {
+    await fc.assert(
       fc.property(arbitrary, any.header, (response, header) => {
         const decoded = decode(encode(response, header));
         expect(plain(decoded)).toEqual(plain({ header, response }));
@@ -99,8 +99,8 @@ describe("responses", () => {
     );
   });
 
-  it.each(responses)("%s is decoded identically by protobufjs", (name, arbitrary, encode, decode) => {
-    fc.assert(
+  it.each(responses)("%s is decoded identically by protobufjs", async (name, arbitrary, encode, decode) => {
+    await fc.assert(
       fc.property(arbitrary, any.header, (response, header) => {
         const type = theirs(name);
         const again = type.encode(type.decode(encode(response, header))).finish();
@@ -189,7 +189,7 @@ describe("the wire format", () => {
     expect(() => protocol.decodeTxnRequest(protocol.encodeTxnRequest(nested(TXN_DEPTH_LIMIT + 1)))).toThrow(ProtobufError);
   });
 
-  it("throws only ProtobufError for garbage", () => {
+  it("throws only ProtobufError for garbage", async () => {
     const decoders = [...requests.map((each) => each[3]), ...responses.map((each) => each[3])];
     /** What came out of the decoders that is neither a message nor a refusal. */
     const strange = (bytes: Uint8Array): unknown[] =>
@@ -204,9 +204,9 @@ describe("the wire format", () => {
     const survive = (bytes: Uint8Array): void => {
       expect(strange(bytes)).toEqual([]);
     };
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), survive), { seed: 1, numRuns: 1000 });
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), survive), { seed: 1, numRuns: 1000 });
     const damaged = fc.tuple(any.txnRequest.map(protocol.encodeTxnRequest), fc.nat(), fc.nat({ max: 255 }), fc.nat());
-    fc.assert(
+    await fc.assert(
       fc.property(damaged, ([bytes, offset, value, cut]) => {
         const copy = bytes.slice(0, bytes.length - (cut % 3));
         if (copy.length > 0) copy[offset % copy.length] = value;

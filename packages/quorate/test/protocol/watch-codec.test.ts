@@ -2,7 +2,7 @@
 
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobufjs from "protobufjs";
 import { expect, it } from "vitest";
 import {
@@ -36,7 +36,7 @@ function again(name: string, message: Uint8Array): Uint8Array {
   return type.encode(type.decode(message)).finish();
 }
 
-it("watch messages round-trip, and match protobufjs in both directions", () => {
+it("watch messages round-trip, and match protobufjs in both directions", async () => {
   const sameRequest = (given: WatchRequest): void => {
     const encoded = encodeWatchRequest(given);
     expect(plain(decodeWatchRequest(encoded))).toEqual(plain(given));
@@ -47,8 +47,8 @@ it("watch messages round-trip, and match protobufjs in both directions", () => {
     expect(plain(decodeWatchResponse(encoded))).toEqual(plain(given));
     expect(plain(decodeWatchResponse(again("WatchResponse", encoded)))).toEqual(plain(given));
   };
-  fc.assert(fc.property(request, sameRequest), { seed: 1 });
-  fc.assert(fc.property(response, sameResponse), { seed: 1 });
+  await fc.assert(fc.property(request, sameRequest), { seed: 1 });
+  await fc.assert(fc.property(response, sameResponse), { seed: 1 });
 });
 
 it("filters are accepted as unpacked repeated fields", () => {

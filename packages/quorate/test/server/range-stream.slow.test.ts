@@ -2,7 +2,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { until } from "@quorate/test-support";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Interceptor, withCheck } from "../../src/api/index.js";
 import { onBehalfOf } from "../../src/api/pipeline/inner-call.js";
@@ -109,7 +109,7 @@ test("the merged chunks equal the response of Range", async () => {
     keysOnly: fc.boolean(),
     countOnly: fc.constantFrom(false, false, false, true),
   });
-  const property = fc.asyncProperty(requests, async (request) => {
+  const property = fc.property(requests, async (request) => {
     expect(textOf(await new SlowClient(request).rest())).toBe(textOf(await ask("range", request)));
   });
   await fc.assert(property, { seed: 25, numRuns: 60 });

@@ -1,6 +1,6 @@
 /** Alarms are part of the replicated state, and affect nothing else in it. Versions without alarm support preserve them. */
 import { inspect } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type Alarm,
@@ -37,8 +37,8 @@ function play(store: TestStore, steps: readonly Step[]): string[] {
 const named = ({ type, memberId: id }: Alarm): string => `${type} ${id}`;
 
 describe("alarms", () => {
-  it("stay active until disarmed, survive a snapshot, and do not affect how writes are applied", () => {
-    fc.assert(
+  it("stay active until disarmed, survive a snapshot, and do not affect how writes are applied", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const store = new TestStore();
         const answers = play(store, steps);

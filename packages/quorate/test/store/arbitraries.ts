@@ -1,5 +1,5 @@
 /** Random messages of the key-value service, for the codec's tests. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type {
   CompactionRequest,
   Compare,

@@ -1,7 +1,7 @@
 /** Users and roles in the state machine: permission checks in log order, snapshots and limits. */
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { encodeDeleteRangeRequest, encodePutRequest, encodeTxnRequest } from "../../src/protocol/index.js";
 import {
@@ -119,7 +119,7 @@ test("a login fails if the password changed after it was checked", () => {
   expect(store.machine.auth.logins.size).toBe(0);
 });
 
-test("a range is allowed exactly if each of its keys is", () => {
+test("a range is allowed exactly if each of its keys is", async () => {
   // Between two of these keys there is either no key, or one that no permission can start or end at.
   const bounds = ["a", "a\0", "b", "b\0", "b\0\0", "c", "d"];
   const keys = [...bounds, "a\0\0", "aa", "b\0\0\0", "ba", "c\0", "ca", "d\0", "z"];
@@ -129,7 +129,7 @@ test("a range is allowed exactly if each of its keys is", () => {
   const includes = ([key, end]: readonly [string, string], each: string): boolean =>
     end === "" ? each === key : each >= key && (end === "\0" || each < end);
   const role = fc.uniqueArray(fc.tuple(fc.nat(2), range), { maxLength: 4, selector: ([, each]) => each.join("|") });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(role, { maxLength: 3 }), range, fc.subarray(keys), (roles, asked, leased) => {
       const { store, alice } = AuthStore.with(
         ...roles.map((each) => each.map(([type, [key, end]]) => permission(type, key, end))),
@@ -151,10 +151,10 @@ test("a range is allowed exactly if each of its keys is", () => {
   );
 });
 
-test("permission for a lease is rechecked when its keys or the user's permissions change", () => {
+test("permission for a lease is rechecked when its keys or the user's permissions change", async () => {
   const key = fc.constantFrom("a", "b", "c", "d");
   const step = fc.tuple(fc.constantFrom("attach", "detach", "grant", "revoke"), key);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
       const { store, alice } = AuthStore.with([permission(1, "a"), permission(1, "d")]);
       store.run(SYSTEM, encodeCommand("leaseGrant", encodeLeaseGrant({ id: 1n, ttl: 60 })));

@@ -1,5 +1,5 @@
 /** Leases in the store: attaching keys, and deleting them with their lease, at one revision and in key order. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodeCommand, encodeLeaseIds } from "../../src/store/index.js";
 import { STEP_KEYS } from "../../src/store/steps.js";
@@ -117,8 +117,8 @@ describe("leases and keys", () => {
     expect(store.list({ key: "a", rangeEnd: "c" })).toBe("a=@4 b=@5");
   });
 
-  it("agree on their attachments after any sequence of operations", () => {
-    fc.assert(
+  it("agree on their attachments after any sequence of operations", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         let store = new TestStore();
         for (const each of steps) store = take(store, each);

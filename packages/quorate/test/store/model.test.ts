@@ -2,7 +2,7 @@
  * Runs random histories on the store and on the model. All responses must match, even when the store is snapshotted, restored and
  * garbage-collected at random points. At the end, every revision of every key must match.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { checkTxnRequest, type RequestOp, type TxnRequest } from "../../src/protocol/index.js";
 import { compare, deleteRequest, OPEN, putRequest, rangeRequest, TestStore, type Texts, text } from "./harness.js";
@@ -161,8 +161,8 @@ function textual<Request extends object>(request: Request): Texts<Request> {
 }
 
 describe("the store and the model", () => {
-  it("give the same responses in short histories of all operations", () => {
-    fc.assert(
+  it("give the same responses in short histories of all operations", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         expect(play(steps)).toBeGreaterThan(4);
       }),
@@ -170,8 +170,8 @@ describe("the store and the model", () => {
     );
   });
 
-  it("give the same responses in long histories", () => {
-    fc.assert(
+  it("give the same responses in long histories", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 200, maxLength: 300, size: "max" }), (steps) => {
         expect(play(steps)).toBeGreaterThan(200);
       }),

@@ -1,5 +1,5 @@
 /** Store snapshots are captured synchronously, are deterministic, and are rejected as a whole if any part is invalid. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { CHUNK_BYTES, encodeAttributes, encodeCommand, KvMachine, SnapshotError } from "../../src/store/index.js";
 import { OPEN, TestStore } from "./harness.js";
@@ -140,9 +140,9 @@ describe("an invalid snapshot", () => {
     expect(() => restore(wrong())).toThrow(SnapshotError);
   });
 
-  it("is rejected whichever byte is changed", () => {
+  it("is rejected whichever byte is changed", async () => {
     const any = fc.tuple(fc.nat({ max: chunks.length - 1 }), fc.nat(), fc.integer({ min: 1, max: 255 }));
-    fc.assert(
+    await fc.assert(
       fc.property(any, ([index, at, difference]) => {
         const wrong = chunks.map((chunk) => chunk.slice());
         const chunk = wrong[index] ?? new Uint8Array(1);

@@ -1,5 +1,5 @@
 /** The frame reader must handle input that is split at any byte. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { FrameReader } from "../../src/transport/http2/frame-reader.js";
 import { paddingOf, writeFrameHeader } from "../../src/transport/http2/frames.js";
@@ -13,10 +13,10 @@ function frameOf(payload: Uint8Array, type: number): Buffer {
   return frame;
 }
 
-test("the same frames are read however the bytes are split", () => {
+test("the same frames are read however the bytes are split", async () => {
   const payloads = fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 12 });
   const cuts = fc.array(fc.integer({ min: 0, max: 40 }), { minLength: 1, maxLength: 50 });
-  fc.assert(
+  await fc.assert(
     fc.property(payloads, cuts, (sent, lengths) => {
       const got: string[] = [];
       const reader = new FrameReader({

@@ -1,6 +1,6 @@
 /** Fuzzes one connection with random bytes and corrupted traffic. It must keep working, or close with a client error code. */
 import { Duplex } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ErrorCode, FrameType } from "../../src/transport/http2/frames.js";
 import { HeaderBlockError, HeaderDecoder } from "../../src/transport/http2/hpack/decoder.js";
@@ -100,8 +100,8 @@ const spoiled = fc
     return block;
   });
 
-test("any header block is either decoded or rejected, and yields no spurious field", () => {
-  fc.assert(
+test("any header block is either decoded or rejected, and yields no spurious field", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(spoiled, fc.uint8Array({ maxLength: 200 })), { maxLength: 6 }), (blocks) => {
       const decoder = new HeaderDecoder();
       try {
@@ -134,7 +134,7 @@ test.each([
   ],
 ])("%s", async (_name, traffic) => {
   await fc.assert(
-    fc.asyncProperty(traffic, async (chunks) => {
+    fc.property(traffic, async (chunks) => {
       expect(codeOf(await answerTo(chunks))).not.toBe(ErrorCode.INTERNAL_ERROR);
     }),
     { seed: 1, numRuns: 150 },

@@ -1,5 +1,5 @@
 /** HPACK decoding: the examples of RFC 7541, appendix C, and round trips of every encoding that a client may use. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { HeaderDecoder } from "../../src/transport/http2/hpack/decoder.js";
 import { HeaderEncoder, PreparedHeaders } from "../../src/transport/http2/hpack/encoder.js";
@@ -108,8 +108,8 @@ const block = fc.record({
   fields: fc.array(field, { maxLength: 12 }),
 });
 
-test("any sequence of header blocks from a client is decoded correctly", () => {
-  fc.assert(
+test("any sequence of header blocks from a client is decoded correctly", async () => {
+  await fc.assert(
     fc.property(fc.array(block, { minLength: 1, maxLength: 20 }), (blocks) => {
       const writer = new HeaderWriter();
       const decoder = new HeaderDecoder();

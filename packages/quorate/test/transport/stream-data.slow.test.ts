@@ -1,12 +1,12 @@
 /** A stream's buffered data is delivered unchanged, with little memory overhead. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { HeldData, UnsentData } from "../../src/transport/http2/stream-data.js";
 
 const chunks = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 300 });
 
-test("unsent data is taken in order, in chunks of any size", () => {
-  fc.assert(
+test("unsent data is taken in order, in chunks of any size", async () => {
+  await fc.assert(
     fc.property(chunks, fc.array(fc.integer({ min: 1, max: 200 })), (sent, portions) => {
       const data = new UnsentData();
       const whole = Buffer.concat(sent);
@@ -34,8 +34,8 @@ test("a queue that is never empty does not grow with the data that it has sent",
   expect(data.slots).toBeLessThan(200);
 });
 
-test("held data is delivered in order, even if more arrives in between", () => {
-  fc.assert(
+test("held data is delivered in order, even if more arrives in between", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.uint8Array({ maxLength: 40_000, size: "max" }), fc.boolean()), { maxLength: 20 }),
       (steps) => {

@@ -1,5 +1,5 @@
 /** Generates messages of every type, with arbitrary values. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Entry, Message } from "../../src/core/index.js";
 
 const number = fc.oneof(fc.nat(300), fc.nat({ max: Number.MAX_SAFE_INTEGER - 2_000_000 }));

@@ -1,6 +1,6 @@
 /** What a program's own driver may pass to the core, unlike the built-in runtime. */
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { TABLE } from "../../src/core/handlers.js";
 import { checkOptions, type Message } from "../../src/core/index.js";
@@ -19,7 +19,7 @@ import {
   startLeader,
 } from "./one-core.js";
 
-const SAMPLES = fc.sample(message, { seed: 1, numRuns: 300 });
+const SAMPLES = await fc.sample(message, { seed: 1, numRuns: 300 });
 const APPEND = { type: "AppendEntries", term: 1, prevLogIndex: 0, prevLogTerm: 0, leaderCommit: 1, leases: false } as const;
 const throughJson = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
 

@@ -1,7 +1,7 @@
 /** Random commands behave as they would on plain JavaScript values, and equally on a member that keeps restoring snapshots. */
 import { inspect } from "node:util";
 import { deserialize, serialize } from "node:v8";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineMachine, type MachineCodec, Rejection } from "../../src/index.js";
 import { BATCH_FORMAT } from "../../src/runtime/api/executor.js";
@@ -113,7 +113,7 @@ function run(state: Record<string, unknown>, seed: number, rejects: boolean): st
 test.each(CODECS)("random classic commands match plain JavaScript, with %s", async (_, options) => {
   const definition = defineMachine({ version: 1, initial, commands: { run }, ...options });
   const commands = fc.array(fc.tuple(fc.nat(), fc.boolean()), { minLength: 10, maxLength: 25 });
-  const property = fc.asyncProperty(commands, async (steps) => {
+  const property = fc.property(commands, async (steps) => {
     let model = unshared(initial) as Container;
     const running = classicClient(definition);
     for (const [seed, rejects] of steps) {
@@ -136,7 +136,7 @@ const FORMATS = CODECS.flatMap(([name, options]) => [2, BATCH_FORMAT].map((forma
 
 test.each(FORMATS)(
   "random batches of a versioned machine match plain JavaScript, with %s in format %i",
-  (_, entryFormat, options) => {
+  async (_, entryFormat, options) => {
     const definition = defineMachine({ version: 1, initial, commands: { run }, ...options });
     const members = () => [{ name: "a", code: { version: 1, allowed: 1, entryFormat } }];
     const batch = fc.array(fc.tuple(fc.nat(), fc.boolean()), { minLength: 1, maxLength: 8 });
@@ -160,7 +160,7 @@ test.each(FORMATS)(
       }
       expect(text(unshared(replayed(definition, running.log).state))).toBe(text(model));
     });
-    fc.assert(property, { seed: 29, numRuns: 30 });
+    await fc.assert(property, { seed: 29, numRuns: 30 });
   },
 );
 

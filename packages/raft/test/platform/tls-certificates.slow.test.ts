@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { connect, createServer } from "node:tls";
 import { CertificateFolder, certificateCases } from "@quorate/test-support";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { chainFault } from "../../src/platform/tls/chain.js";
 import { decodeAll, fieldsOf } from "../../src/platform/tls/der.js";
@@ -54,7 +54,7 @@ describe("host names", () => {
   const label = fc.constantFrom("a", "A", "b", "k", "a-b", "-a", "a_b", "*", "a*", "xn--a", "1");
   const name = fc.array(label, { minLength: 1, maxLength: 4 }).map((labels) => labels.join("."));
 
-  test("match as in OpenSSL, with or without a trailing dot", () => {
+  test("match as in OpenSSL, with or without a trailing dot", async () => {
     let matches = 0;
     const property = fc.property(name, fc.array(name, { maxLength: 3 }), (domain, others) => {
       const certificate = issue({ names: [`*.${domain}`, ...others].map((each) => `DNS:${each}`).join(",") });
@@ -72,7 +72,7 @@ describe("host names", () => {
         ).toEqual([isMatch, isMatch]);
       }
     });
-    fc.assert(property, { seed: 1, numRuns: 60 });
+    await fc.assert(property, { seed: 1, numRuns: 60 });
     expect(matches).toBeGreaterThan(100);
   });
 
@@ -86,7 +86,7 @@ describe("host names", () => {
 describe("extensions", () => {
   const { raw } = issue({ names: "DNS:a.test,IP:10.0.0.1", keyUsage: ["digitalSignature"] });
 
-  test("of a damaged certificate are refused, or read as by Node.js", () => {
+  test("of a damaged certificate are refused, or read as by Node.js", async () => {
     let compared = 0;
     // The signature, whose length varies, is left alone.
     const bodyLength = fieldsOf(decodeAll(raw)[0])[0]?.encoded.length ?? 0;
@@ -114,13 +114,13 @@ describe("extensions", () => {
         ["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"].map((usage) => theirs.keyUsage?.includes(usage)),
       );
     });
-    fc.assert(property, { seed: 2, numRuns: 1000 });
+    await fc.assert(property, { seed: 2, numRuns: 1000 });
     expect(compared).toBeGreaterThan(100);
   });
 
-  test("of a truncated certificate, or of arbitrary bytes, are refused", () => {
+  test("of a truncated certificate, or of arbitrary bytes, are refused", async () => {
     for (let length = 0; length < raw.length; length += 1) expect(extensionsOf(raw.subarray(0, length))).toBeNull();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => extensionsOf(Buffer.from(bytes)) === null),
       { seed: 3 },
     );

@@ -1,5 +1,5 @@
 /** The parts of overload control, including the worked examples in their comments. sim/slow tests them together. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { ByteWindow } from "../../src/runtime/group/admission/byte-window.js";
 import { CommandLimit } from "../../src/runtime/group/admission/command-limit.js";
@@ -112,7 +112,7 @@ test("the limit follows its formula, shrinks while batches are late, and recover
   expect(limits).toEqual([66, 33, 17, 9, 7, 7, 14, 27, 53, 66]);
 });
 
-test("after any samples, at least one command may be in flight", () => {
+test("after any samples, at least one command may be in flight", async () => {
   const samples = fc.array(fc.tuple(fc.nat(5000), fc.nat(60 * SECOND), fc.nat(1000 * SECOND)));
   const property = fc.property(samples, fc.nat(60 * SECOND), fc.boolean(), (all, timeout, isOverloaded) => {
     const [estimate, fixed] = [new CostEstimate(), new FixedCostEstimate()];
@@ -125,7 +125,7 @@ test("after any samples, at least one command may be in flight", () => {
     const limit = new CommandLimit({ commitWait: fixed.micros, share: 1 / 3, cost: estimate.cost }, SECOND);
     expect(limit.for(timeout, isOverloaded)).toBeGreaterThanOrEqual(1);
   });
-  fc.assert(property, { seed: 1, examples: [[[], 0, false]] });
+  await fc.assert(property, { seed: 1, examples: [[[], 0, false]] });
 });
 
 test("a leader sends the cost of running a command once, and a follower adopts only its leader's", () => {

@@ -1,5 +1,5 @@
 /** Fair queuing of pending commands: a caller that floods a node delays only itself, and no caller starves. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { URGENT_CALLER } from "../../src/runtime/api/node-call-options.js";
 import { Lanes } from "../../src/runtime/group/proposals/lanes.js";
@@ -67,7 +67,7 @@ describe("per-caller queues", () => {
     expect(lanes.isEmpty).toBe(true);
   });
 
-  test("lose nothing and keep each caller's order under any mix of take, put back and remove", () => {
+  test("lose nothing and keep each caller's order under any mix of take, put back and remove", async () => {
     const step = fc.oneof(
       fc.record({
         kind: fc.constant("add" as const),
@@ -83,7 +83,7 @@ describe("per-caller queues", () => {
       }),
       fc.record({ kind: fc.constant("remove" as const), at: fc.nat(20) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), (steps) => {
         const lanes = new Lanes();
         let waiting: Proposal[] = [];

@@ -1,7 +1,7 @@
 /** The gateway's conversions, with the protobuf runtime as the reference. */
 import * as protobuf from "@bufbuild/protobuf";
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Auth } from "../../../src/protocol/gen/auth_pb.js";
 import { Cluster } from "../../../src/protocol/gen/cluster_pb.js";
@@ -78,18 +78,18 @@ test("every method of etcd's services has a path, except RangeStream", () => {
   expect(new Set(paths).size).toBe(paths.length);
 });
 
-test("every request type is encoded as the protobuf runtime encodes it", () => {
+test("every request type is encoded as the protobuf runtime encodes it", async () => {
   for (const { input } of METHODS) {
     const property = fc.property(messagesOf(input), fc.integer({ min: 1, max: 200 }), (json, size) => {
       const [parsed] = readAll(JSON.stringify(json), size);
       const encoded = fromJson(input, parsed);
       expect(protobuf.equals(input, protobuf.fromBinary(input, encoded), protobuf.fromJson(input, json))).toBe(true);
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   }
 });
 
-test("every response type is converted as the protobuf runtime converts it, however it is split", () => {
+test("every response type is converted as the protobuf runtime converts it, however it is split", async () => {
   for (const { output } of METHODS) {
     const property = fc.property(messagesOf(output), fc.integer({ min: 1, max: 50 }), (json, size) => {
       const message = protobuf.fromJson(output, json);
@@ -98,7 +98,7 @@ test("every response type is converted as the protobuf runtime converts it, howe
       while (!converter.isComplete) text += converter.take(size);
       expect(JSON.parse(text)).toEqual(protobuf.toJson(output, message, { useProtoFieldName: true }));
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   }
 });
 

@@ -1,5 +1,5 @@
 /** The bbolt reader and writer. test/compatibility/migration checks both against etcd's own programs. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type BoltEntry, Meta, metaChecksum, PageFlag } from "../../../src/store/etcd-snapshot/bolt-format.js";
 import { EtcdSnapshotError } from "../../../src/store/etcd-snapshot/index.js";
@@ -38,7 +38,7 @@ function changeMeta(file: Buffer, page: number, field: number, value: bigint): v
 }
 
 describe("a file that was written", () => {
-  test("is read back, with any sizes of keys and values", () => {
+  test("is read back, with any sizes of keys and values", async () => {
     const size = fc.oneof(fc.nat(40), fc.integer({ min: PAGE - 100, max: PAGE + 20 }), fc.nat(5 * PAGE));
     const bucket = fc
       .array(fc.tuple(size, size), { maxLength: 40, size: "max" })
@@ -46,7 +46,7 @@ describe("a file that was written", () => {
     const property = fc.property(fc.dictionary(fc.stringMatching(/^[a-zA-Z]{1,9}$/), bucket, { maxKeys: 3 }), (contents) => {
       expect(flat(read(write(contents))).join()).toBe(flat(contents).join());
     });
-    fc.assert(property, { seed: 1, numRuns: 40 });
+    await fc.assert(property, { seed: 1, numRuns: 40 });
   });
 
   test("has no branch with a single child, on which bbolt would panic after a deletion", () => {
@@ -105,7 +105,7 @@ describe("a corrupt file", () => {
     }
   });
 
-  test("never causes another error, and never loses an entry unnoticed", () => {
+  test("never causes another error, and never loses an entry unnoticed", async () => {
     const starts = [...nodes(intact, PageFlag.branch), ...nodes(intact, PageFlag.leaf)];
     const change = fc.tuple(fc.constantFrom(...starts), fc.nat(100), fc.nat(255));
     const property = fc.property(fc.array(change, { minLength: 1, maxLength: 3 }), (changes) => {
@@ -120,7 +120,7 @@ describe("a corrupt file", () => {
       }
       expect(count).toBe(62);
     });
-    fc.assert(property, { seed: 1, numRuns: 1500 });
+    await fc.assert(property, { seed: 1, numRuns: 1500 });
   });
 });
 

@@ -1,5 +1,5 @@
 /** Conversions between the store and etcd's database. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { EtcdSnapshotError, exportingToEtcd, importingFromEtcd } from "../../../src/store/etcd-snapshot/index.js";
 import { encodeLease, encodeRevision, encodeUint64 } from "../../../src/store/etcd-snapshot/schema.js";
@@ -52,7 +52,7 @@ function changed(change: (contents: Contents) => Contents): Buffer {
 }
 
 describe("a round trip", () => {
-  test("preserves any history", () => {
+  test("preserves any history", async () => {
     const key = fc.constantFrom("a", "b", "c", "\0\xff");
     const lease = fc.constantFrom(1n, -1n, 2n ** 32n, -(2n ** 63n));
     const operation = fc.oneof(
@@ -81,7 +81,7 @@ describe("a round trip", () => {
       const { machine, warnings } = imported(exported(store.machine));
       expect({ ...observed(machine), warnings }).toEqual({ ...observed(store.machine), warnings: [] });
     });
-    fc.assert(property, { seed: 1, numRuns: 100 });
+    await fc.assert(property, { seed: 1, numRuns: 100 });
   });
 
   test("preserves a revision that no record has", () => {
@@ -224,7 +224,7 @@ describe("an import", () => {
     expect(() => imported(exported(sample().machine), 100)).toThrow("does not fit in memory");
   });
 
-  test("of damaged data either fails cleanly or writes a snapshot that a member can restore", () => {
+  test("of damaged data either fails cleanly or writes a snapshot that a member can restore", async () => {
     const intact = exported(sample().machine);
     const used = [...intact.keys()].filter((at) => at >= 3 * 4096 && intact[at] !== 0);
     const property = fc.property(fc.constantFrom(...used), fc.nat(8), fc.nat(255), (at, offset, byte) => {
@@ -236,6 +236,6 @@ describe("an import", () => {
         if (!(error instanceof EtcdSnapshotError)) throw error;
       }
     });
-    expect(fc.check(property, { seed: 1, numRuns: 600 })).toMatchObject({ failed: false });
+    await fc.assert(property, { seed: 1, numRuns: 600 });
   });
 });

@@ -1,5 +1,5 @@
 /** Compares the watch hub with a model: a list of all events. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { RequestOp } from "../../../src/protocol/index.js";
 import { OPEN, putRequest } from "../harness.js";
@@ -142,8 +142,8 @@ it("delivers a whole revision even if many others are compacted while it is read
   expect([all.seen.length, all.batches[0]?.length]).toEqual([61, 61]);
 });
 
-it("delivers every event to every watcher once and in order, despite compactions, restores and slow consumers", () => {
-  fc.assert(
+it("delivers every event to every watcher once and in order, despite compactions, restores and slow consumers", async () => {
+  await fc.assert(
     fc.property(fc.array(act, { maxLength: 60 }), (acts) => {
       const run = new Run();
       for (const each of acts) run.do(each);

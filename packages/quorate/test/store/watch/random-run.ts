@@ -1,5 +1,5 @@
 /** Generates random writes, watchers, compactions and snapshot restores, and checks the events that each watcher received. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { RequestOp } from "../../../src/protocol/index.js";
 import { type Interest, rangeOf, type Watcher } from "../../../src/store/index.js";
 import { bytes, deleteRequest, OPEN, putRequest } from "../harness.js";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Configuration, NO_CONFIGURATION } from "../../../src/core/membership/configuration.js";
 import { changed } from "../../../src/core/membership/membership-change.js";
@@ -147,7 +147,7 @@ test("a departing member stays only while a change is in progress or can still r
   expect(mustStay(viewOf(THREE, { d: "leaving" }, {}, { votersOutgoing: ["a", "b", "d"] }), POLICY, "d")).toBe(true);
 });
 
-test("every planned change is valid, and leaves a responsive majority", () => {
+test("every planned change is valid, and leaves a responsive majority", async () => {
   const health = fc.constantFrom(...(Object.keys(HEALTH) as (keyof typeof HEALTH)[]));
   const members = (prefix: string, minLength: number) =>
     fc
@@ -163,5 +163,5 @@ test("every planned change is valid, and leaves a responsive majority", () => {
     const hasDeparture = change.demote.some((id) => view.health.get(id)?.leavingMs !== null);
     expect(hasDeparture || after.length >= view.configuration.voters.length).toBe(true);
   });
-  fc.assert(property, { seed: 1, numRuns: 3000 });
+  await fc.assert(property, { seed: 1, numRuns: 3000 });
 });

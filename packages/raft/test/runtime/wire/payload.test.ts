@@ -1,12 +1,12 @@
 /** Payloads round-trip. Invalid input is rejected with a reason, and never causes an exception. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeMessage } from "../../../src/runtime/wire/messages.js";
 import { decodePayload, encodeNote } from "../../../src/runtime/wire/payload.js";
 import { message } from "../../core/any-message.js";
 
-test("every message round-trips", () => {
-  fc.assert(
+test("every message round-trips", async () => {
+  await fc.assert(
     fc.property(message, fc.nat(9), (sent, group) => {
       expect(decodePayload(encodeMessage(group, sent))).toEqual({ ok: true, kind: "message", group, message: sent });
     }),
@@ -27,8 +27,8 @@ test("runtime messages round-trip", () => {
   expect(decodePayload(encodeNote(0, { kind: "founding", notice }))).toEqual({ ok: true, kind: "founding", group: 0, notice });
 });
 
-test("a payload that is truncated anywhere, or has an extra byte, is rejected", () => {
-  fc.assert(
+test("a payload that is truncated anywhere, or has an extra byte, is rejected", async () => {
+  await fc.assert(
     fc.property(message, (sent) => {
       const whole = encodeMessage(0, sent);
       for (let length = 0; length < whole.length; length += 1) expect(decodePayload(whole.subarray(0, length)).ok).toBe(false);
@@ -40,21 +40,21 @@ test("a payload that is truncated anywhere, or has an extra byte, is rejected", 
   );
 });
 
-test("garbage and flipped bits never throw, and an accepted payload re-encodes to the same bytes", () => {
+test("garbage and flipped bits never throw, and an accepted payload re-encodes to the same bytes", async () => {
   const check = (payload: Uint8Array): void => {
     const decoded = decodePayload(payload);
     if (decoded.ok && decoded.kind === "message")
       expect(Array.from(encodeMessage(decoded.group, decoded.message))).toEqual(Array.from(payload));
     else if (!decoded.ok) expect(decoded.reason).not.toBe("");
   };
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 120 }), check), { seed: 1, numRuns: 5000 });
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 120 }), check), { seed: 1, numRuns: 5000 });
   const flipped = fc.tuple(message, fc.nat(), fc.integer({ min: 0, max: 7 })).map(([sent, where, bit]) => {
     const whole = encodeMessage(0, sent).slice();
     const offset = where % whole.length;
     whole[offset] = (whole[offset] ?? 0) ^ (1 << bit);
     return whole;
   });
-  fc.assert(
+  await fc.assert(
     fc.property(flipped, (payload) => {
       const kind = decodePayload(payload);
       // The bytes of an absent index are ignored. All other fields have exactly one encoding.

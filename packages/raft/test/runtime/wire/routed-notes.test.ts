@@ -1,5 +1,5 @@
 /** The notes of routed calls round-trip, and no note, however malformed, harms the host that receives it. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineMachine } from "../../../src/index.js";
 import { decodePayload, encodeNote } from "../../../src/runtime/wire/payload.js";
@@ -54,8 +54,8 @@ function flipped(whole: Uint8Array, where: number): Uint8Array {
   return whole.map((byte, index) => (index === at ? byte ^ (1 << (where & 7)) : byte));
 }
 
-test("every note round-trips, and is rejected if it is truncated or has an extra byte", () => {
-  fc.assert(
+test("every note round-trips, and is rejected if it is truncated or has an extra byte", async () => {
+  await fc.assert(
     fc.property(note, fc.nat(), (sent, where) => {
       const whole = encodeNote(0, sent);
       expect(decodePayload(whole)).toEqual({ ok: true, group: 0, ...sent });
@@ -90,7 +90,7 @@ test("a host keeps serving, whatever notes it receives", async () => {
   const named = fc.tuple(fc.constantFrom("add", "get", "odd"), fc.oneof(bytes, fc.constant(Buffer.from("[]"))));
   const message = named.map(([name, args]) => Uint8Array.of(0xc1, 3, ...Buffer.from(name), ...args));
   const hostile = noteWith(fc.constantFrom(group, group, 0, group + 1), fc.oneof(bytes, message));
-  fc.assert(
+  await fc.assert(
     fc.property(hostile, fc.option(fc.nat(), { freq: 2 }), (sent, where) => {
       const whole = encodeNote(0, sent);
       world.deliver("d", "a", where === null ? whole : flipped(whole, where));

@@ -2,7 +2,7 @@
  * The session table must depend only on the log. However the entries are batched, and wherever a node restores a snapshot, the
  * responses, the executed commands and the final table must be the same. The table must also stay within its limits.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Entry } from "../../../../src/core/index.js";
 import { MachineRunner } from "../../../../src/runtime/group/machine/machine-runner.js";
@@ -98,10 +98,10 @@ function replay(log: readonly Entry[], cutAfter: (index: number) => Step["cut"])
   return { replies, executed: host.machine.executed, table: tableLines(host) };
 }
 
-test("the session table does not depend on how the log is split into batches and snapshots", () => {
+test("the session table does not depend on how the log is split into batches and snapshots", async () => {
   let repeated = 0;
   let expired = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 30, maxLength: 80 }), (steps) => {
       const log = logOf(steps);
       const one = replay(log, () => "batch");
@@ -150,9 +150,9 @@ function openBy(log: readonly Entry[], steps: readonly Step[]): readonly (readon
   });
 }
 
-test("a session expires exactly at the first entry after its deadline, even across restores", () => {
+test("a session expires exactly at the first entry after its deadline, even across restores", async () => {
   let expired = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 30, maxLength: 80 }), (steps) => {
       const log = logOf(steps);
       let host = new MachineRunner(new EchoMachine());
