@@ -83,7 +83,7 @@ describe("packages", () => {
   it.each(["raft", "quorate"])("%s exports only files that exist, and lists the source first", (name) => {
     const { exports = {}, engines, sideEffects } = manifest(`packages/${name}/package.json`);
     expect(engines).toEqual({ node: ">=26" });
-    expect(sideEffects).toEqual([...(name === "quorate" ? ["**/*-worker.js"] : []), "**/dispose-symbols.js"]);
+    expect(sideEffects).toEqual(name === "quorate" ? ["**/*-worker.js"] : false);
     for (const [subpath, target] of Object.entries(exports)) {
       if (typeof target === "string") continue;
       // The first condition that fits wins, so the order is part of the meaning.

@@ -77,17 +77,6 @@ describe("size", () => {
   });
 });
 
-test("no module imports node:http, which on Node.js 22 reserves 10 GiB of address space", () => {
-  const folder = join(project, "node_modules");
-  const modules = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".js"));
-  const importersOf = (builtin: string): string[] =>
-    modules.filter((name) =>
-      new RegExp(`(from |import ?\\(?)"(node:)?${builtin}"`).test(readFileSync(join(folder, name), "utf8")),
-    );
-  expect(importersOf("https")).not.toEqual([]);
-  expect(importersOf("http")).toEqual([]);
-});
-
 describe.each([
   { format: "ES modules", load: "await import", flags: [], extension: "js" },
   { format: "CommonJS", load: "require", flags: [LIKE_JEST], extension: "cjs" },

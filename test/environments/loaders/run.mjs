@@ -43,15 +43,6 @@ try {
   };
   for (const [name, words] of Object.entries(runners))
     await check(`a test cluster in ${name}`, () => void run([process.execPath, ...words, "cluster.test.js"], folder));
-
-  cpSync(join(ROOT, "test/environments/loaders/store.cjs"), join(folder, "store.test.js"));
-  const oldJest = [
-    tool(`node-linux-${process.arch}`, "20.19.0", "bin/node"),
-    tool("jest", "29.7.0", "bin/jest.js"),
-    ...jest.slice(1),
-  ];
-  for (const name of ["cluster", "store"])
-    await check(`a ${name} in Jest 29 on Node.js 20`, () => void run([...oldJest, `${name}.test.js`], folder));
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }

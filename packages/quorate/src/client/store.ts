@@ -1,6 +1,5 @@
 /** The public interface of an embedded or remote store. */
 
-import "./basics/dispose-symbols.js";
 import { asNumber, interruptible } from "@quorate/raft/internal";
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
 import { checkFunction, checkTarget, invalidArgument } from "./basics/arguments.js";

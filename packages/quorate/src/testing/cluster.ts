@@ -1,6 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A cluster for tests: real servers with real ports and files, each in a thread of this process. */
-import "../client/basics/dispose-symbols.js";
 import { join } from "node:path";
 import type { Founder } from "@quorate/raft";
 import { numberFrom, wholeFrom } from "@quorate/raft/internal";

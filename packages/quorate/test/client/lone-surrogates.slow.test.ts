@@ -1,4 +1,3 @@
-/// <reference lib="es2024.string" />
 /** UTF-8 turns half an emoji into U+FFFD. Distinct strings must never become one, so such text is refused. */
 import { expect, onTestFinished, test } from "vitest";
 import { CALL_OPTIONS, type Method } from "../../src/client/basics/call-options.js";

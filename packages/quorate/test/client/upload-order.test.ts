@@ -1,4 +1,3 @@
-/** These are quick tests so that the release check runs them on Node.js 20, which interleaves the frames of concurrent streams. */
 import type { ServerHttp2Stream } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { SeededRandom } from "../../../raft/src/sim/ports/random.js";

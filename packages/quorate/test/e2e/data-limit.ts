@@ -8,7 +8,7 @@ export function dataBytesIn(status: string): number {
   return 1024 * Number(/VmData:\s+(\d+)/.exec(status)?.[1]);
 }
 
-/** Node.js 24 reserves 512 MiB for compiled code at startup, which counts against the limit but can hold no data. */
+/** Node.js reserves 512 MiB for compiled code at startup, which counts against the limit but can hold no data. */
 export function reservedBytes(): number {
   const reservation = 512 * 2 ** 20;
   const program = 'require("node:fs").readFileSync("/proc/self/status", "utf8")';

@@ -71,13 +71,13 @@ await note("after closing");
 console.log(JSON.stringify(seen));
 `;
 
-test("await has overhead only while the application holds a signal or, before Node.js 24, runs a function", async () => {
+test("await has overhead only while the application holds a signal", async () => {
   expect(await run(HOOKS)).toEqual({
     "with a lease": false,
     "with a lock, and waiting to lead": false,
     "with the lock's signal": true,
     "with the checks turned off": false,
-    leading: Number.parseInt(process.versions.node, 10) < 24,
+    leading: false,
     "leading with the signal": true,
     "after releasing": false,
     "with the lease's signal": true,

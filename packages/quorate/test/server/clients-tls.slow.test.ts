@@ -78,7 +78,7 @@ describe("over TLS", () => {
 
   test("etcd3 writes and watches, also after the leader was killed", async () => {
     const etcd = new Etcd3({
-      // grpc-js sends the host as the TLS server name, which since Node.js 25 must not be an IP address.
+      // grpc-js sends the host as the TLS server name, which must not be an IP address.
       hosts: servers.endpoints.map((endpoint) => `https://${endpoint.replace("127.0.0.1", "localhost")}`),
       credentials: {
         rootCertificate: readFileSync(client.trustedCaFile),

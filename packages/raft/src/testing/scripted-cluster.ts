@@ -1,6 +1,5 @@
 /** What the clusters that a unit test scripts have in common: their processes, their partitions, and the waits of a test. */
 import { emitWarning } from "../platform/log/process-warning.js";
-import "../runtime/api/dispose-symbols.js";
 import { hasQuorum } from "../core/membership/quorum.js";
 import type { Raft } from "../core/raft.js";
 import { checkStartTime, MAX_TIME } from "../machine/testing/clock.js";

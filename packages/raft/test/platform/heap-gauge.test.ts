@@ -39,7 +39,7 @@ test("a major collection is measured although the event loop sleeps before it re
   expect(measured).toBe(3);
 });
 
-// The totals are those that Node.js 20, 24 and 26 report.
+// The totals are those that V8 reports for young generations of various sizes.
 test.each([
   [304, "--max-old-space-size=256", undefined, 256],
   [448, "--max-old-space-size=300 --max_old_space_size=256", undefined, 256],

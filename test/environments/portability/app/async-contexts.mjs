@@ -26,7 +26,7 @@ const mistakes = new Set();
 let subject = "";
 
 /**
- * Runs `body` in a new request. Before Node.js 24, a promise refers to the store under which it was created, so none is kept.
+ * Runs `body` in a new request.
  * @template Result
  * @param {string} what @param {(name: string) => Result} body
  */

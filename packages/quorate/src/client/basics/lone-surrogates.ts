@@ -1,4 +1,3 @@
-/// <reference lib="es2024.string" />
 /**
  * UTF-8 cannot encode a lone surrogate, such as the half of an emoji that `slice` leaves. An encoder writes U+FFFD instead, so
  * distinct strings would collide. `toWellFormed` makes the same replacement, and so reaches whatever was stored that way.

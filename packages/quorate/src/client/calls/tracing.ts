@@ -21,7 +21,6 @@ export interface CallTrace {
 export type TraceNames = Pick<CallTrace, "lock" | "once" | "job">;
 
 const calls = tracingChannel<CallTrace>("quorate:call");
-/** It is only used while the channel has subscribers, because it slows down every promise before Node.js 24. */
 const names = new AsyncLocalStorage<TraceNames>();
 const NO_NAMES: TraceNames = {};
 

@@ -8,11 +8,9 @@ import type { Admission } from "../calls/drain.js";
 import { delaysShutdown, type Grace, heldBack } from "./grace.js";
 import type { Settled, Work } from "./work.js";
 
-/** Before Node.js 24, tracking the caller slows down every promise, so it is switched off while no function runs. */
 export class Callers {
   readonly #calls: Calls;
   readonly #storage = new AsyncLocalStorage<Work>();
-  #running = 0;
   /** The grace periods of all running `once` functions. */
   readonly graces = new Set<Grace>();
   /** The signals that functions and holders have taken. */
@@ -28,14 +26,10 @@ export class Callers {
   }
 
   async settle<Result>(work: Work, body: () => Result | Promise<Result>): Promise<Settled<Result>> {
-    this.#running += 1;
     try {
       return { result: await this.#storage.run(work, async () => await body()) };
     } catch (error) {
       return { error };
-    } finally {
-      this.#running -= 1;
-      if (this.#running === 0) this.#storage.disable();
     }
   }
 

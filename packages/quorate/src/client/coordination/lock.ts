@@ -1,6 +1,5 @@
 /** A held lock. lock-queue.ts acquires it. */
 
-import "../basics/dispose-symbols.js";
 import { StoreError } from "../basics/errors.js";
 import type { Admission, Drain } from "../calls/drain.js";
 import type { LeaseOptions } from "../data/lease.js";

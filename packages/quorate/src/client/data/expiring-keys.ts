@@ -37,8 +37,7 @@ export function ttlSecondsOf({ ttlMs }: LifetimeOptions = {}): number | null {
 interface SharedLease {
   /** Null until the lease is granted. */
   id: bigint | null;
-  /** Null afterwards, because before Node.js 24, a promise refers to its caller's async context. */
-  granting: Promise<bigint> | null;
+  readonly granting: Promise<bigint>;
   readonly requestedAt: Moment;
   keys: number;
 }
@@ -104,7 +103,7 @@ export class ExpiringKeys {
     if (shared === undefined) return await this.#grantShared(seconds, extra, remaining());
     shared.keys += 1;
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = remaining();
-    if (shared.granting !== null) await this.#calls.waitFor(shared.granting, timeoutMs, signal);
+    if (shared.id === null) await this.#calls.waitFor(shared.granting, timeoutMs, signal);
     // The grant may have failed only because of its own caller's signal or timeout.
     return shared.id ?? (await this.#grant(seconds, remaining()));
   }
@@ -120,7 +119,6 @@ export class ExpiringKeys {
       shared.id = await granting;
       return shared.id;
     } finally {
-      shared.granting = null;
       if (shared.id === null && this.#shared.get(seconds) === shared) this.#shared.delete(seconds);
     }
   }

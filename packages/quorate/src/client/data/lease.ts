@@ -1,6 +1,5 @@
 /** Leases. Keys attached to a lease exist as long as this process runs and can reach the cluster. */
 
-import "../basics/dispose-symbols.js";
 import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../../protocol/index.js";
 import { type Moment, now } from "../basics/clock.js";

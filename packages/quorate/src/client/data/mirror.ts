@@ -1,5 +1,4 @@
 /** A local, read-only copy of a range of keys, which a watch keeps current. */
-import "../basics/dispose-symbols.js";
 import { detached } from "@quorate/raft/internal";
 import { isNamedAfterItsLease, type KeyValue } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";

@@ -76,7 +76,7 @@ function dataLimit(): number {
   }
 }
 
-/** The writable mappings for compiled code count against RLIMIT_DATA even while unused. Since Node.js 24, they are 512 MiB. */
+/** The writable mappings for compiled code count against RLIMIT_DATA even while unused. They are 512 MiB. */
 function codeBytes(): number {
   const mappings = [...readFileSync("/proc/self/maps", "utf8").matchAll(/^(\w+)-(\w+) rwxp /gm)];
   return mappings.reduce((sum, [, start, end]) => sum + Number(BigInt(`0x${end}`) - BigInt(`0x${start}`)), 0);

@@ -97,7 +97,7 @@ async function send(response: ServerResponse, { status, type, body, headers: ext
   const headers = { ...extra, "content-type": type, "x-content-type-options": "nosniff" };
   if (body instanceof Readable) {
     response.writeHead(status, headers);
-    // After a failure, the client sees a truncated response. If it has already disconnected, Node.js 24 leaves the body open.
+    // After a failure, the client sees a truncated response. If it has already disconnected, `pipeline` leaves the body open.
     return pipeline(body, response).catch(() => void body.destroy());
   }
   if (typeof body !== "function") {

@@ -3,7 +3,6 @@
  * handler has succeeded, so a crash at any point makes the next leader deliver it again.
  */
 import { emitWarning } from "../../platform/log/process-warning.js";
-import "../../runtime/api/dispose-symbols.js";
 import { setMaxListeners } from "node:events";
 import { isRecord } from "../../core/option-names.js";
 import { detached } from "../../platform/process/async-context.js";

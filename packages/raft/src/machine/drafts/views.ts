@@ -266,7 +266,7 @@ class CollectionHandler extends ObjectHandler {
     // Code that asks for the type tag, or for another method such as `union`, is about to look into the container in a way that a proxy
     // cannot follow.
     if (key !== "constructor" && Object.hasOwn(prototype, key)) this.scope.needsCopy(draft);
-    // So is the runtime. From Node.js 24 on, `util.isDeepStrictEqual` reads nothing else from its second operand.
+    // So is the runtime. `util.isDeepStrictEqual` reads nothing else from its second operand.
     if (key === "constructor" && siteOfCaller(Reflect.get(this, "get")).startsWith("node:")) this.scope.needsCopy(draft);
     return key === INSPECT ? contents : this.inherited(prototype, key);
   }

@@ -44,7 +44,7 @@ export const emptyContextReady = new Promise<void>((resolve) => {
 });
 
 /**
- * Each call gets a scope of its own. With `--no-async-context-frame`, as before Node.js 24, `enterWith` stores its value on the resource,
+ * Each call gets a scope of its own. With `--no-async-context-frame`, `enterWith` stores its value on the resource,
  * where all later calls would see it.
  */
 export function detached<Result>(body: () => Result): Result {

@@ -67,7 +67,7 @@ export function otherNames(host: string, certificate: X509Certificate): string |
   try {
     return `is valid for ${certificate.subjectAltName ?? "no name at all"}, not for ${name}: issue one whose subjectAltName includes ${name}`;
   } catch {
-    // Node.js 24 throws if OpenSSL cannot parse the names.
+    // The getter throws if OpenSSL cannot parse the names.
     return MALFORMED;
   }
 }

@@ -1,5 +1,4 @@
 /** The form of every public iterator. */
-import "./dispose-symbols.js";
 
 /**
  * Lets `return`, `throw` and disposal end a pending `next`. An async generator queues them behind it instead, so a consumer that

@@ -7,7 +7,6 @@
  */
 
 import { submitWaitingQuery } from "../group/waiting-reads.js";
-import "../api/dispose-symbols.js";
 import { RaftError } from "../api/errors.js";
 import { executorOf } from "../api/executor.js";
 import { invalid, shown } from "../api/given-options.js";
@@ -91,7 +90,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     if (refusal !== null) return Promise.reject(refusal);
     const promise = new Promise<ProposeResult>(keepResolve);
     acceptProposal(node, { command, timeoutMs, settle: settlePromise, caller, waiter: keptResolve, onlyInTerm, revealsIndex });
-    // Before Node.js 24, a promise refers to its caller's async context.
+    // The module must not keep the promise, and with it the result, alive.
     keptResolve = null;
     return promise;
   }
