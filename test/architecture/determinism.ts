@@ -64,8 +64,8 @@ export const PROMISE_FACE: ReadonlySet<string> = new Set([
   "packages/raft/src/runtime/api/interruptible.ts",
 ]);
 
-/** Replaces the global clocks and random sources with simulated ones, so it has to name them. */
-const REPLACES_GLOBALS = "packages/raft/src/sim/ports/controlled-globals.ts";
+/** These replace the global clocks and random sources with simulated ones, so they have to name them. */
+const REPLACE_GLOBALS = ["packages/raft/src/runtime/controlled-time.ts", "packages/raft/src/sim/ports/controlled-globals.ts"];
 
 /** The simulations among the tests. They follow the simulator's rules, so that their seeds replay. */
 export const TEST_SIMULATIONS = /^packages\/raft\/test\/sim\/(crash-points|deployment)\/(?!.*\.test\.ts$).*\.ts$/;
@@ -76,7 +76,7 @@ export function bannedUses(sources: ReadonlyMap<string, string>): string[] {
   for (const [path, text] of sources) {
     const folder = TEST_SIMULATIONS.test(path) ? "raft/sim" : folderOf(path);
     const bans = (folder === null ? [] : (BANS[folder] ?? [])).filter((ban) => ban !== "promises" || !PROMISE_FACE.has(path));
-    if (bans.length === 0 || path === REPLACES_GLOBALS) continue;
+    if (bans.length === 0 || REPLACE_GLOBALS.includes(path)) continue;
     for (const visit of nodesOf(text)) {
       const name = usedName(visit);
       const ban = name === null ? undefined : bans.find((each) => isBanned(each, name));

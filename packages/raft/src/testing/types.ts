@@ -65,7 +65,7 @@ export type SentMessage<Type extends MessageType = MessageType> = Extract<Messag
 
 /** The time, the faults and the waits that `createTestCluster` and `createTestHosts` have in common. */
 export interface TestControls {
-  /** The virtual time, in milliseconds since 1970. A versioned machine reads it with `Date.now()` and `new Date()`. */
+  /** The virtual time, in milliseconds since 1970. A versioned machine gets it from `Date` and `Temporal.Now`. */
   readonly now: number;
   /**
    * Waits until each group has a leader, every running member that it can exchange messages with has applied its whole log, and

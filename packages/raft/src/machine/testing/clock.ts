@@ -1,5 +1,5 @@
 /**
- * Makes `Date` report a test's time.
+ * Makes `Date` and the other sources of wall-clock time report a test's time.
  *
  * `new Date()` can only be redirected by replacing the global with a stand-in, but code also compares a date's `constructor` with
  * the global, or with a reference that a library saved when it was loaded. Each file therefore sees one class in both places:
@@ -11,6 +11,7 @@
 import { TIME } from "../../platform/process/time-option.js";
 import { readOption } from "../../runtime/api/option-rules.js";
 import { NO_LIMIT, type Stopwatch } from "../../runtime/api/time-limit.js";
+import { controlTime, dateStandIn, redefine, restoring } from "../../runtime/controlled-time.js";
 import { isLibrary, siteOfCaller } from "../values/caller.js";
 
 /** The last time that a `Date` can hold. */
@@ -28,19 +29,16 @@ export function checkStartTime(given: Date | string | number): number {
  * the original. The body is synchronous, so no other code sees the replacement.
  */
 export function atTime<Result>(now: number, body: () => Result): Result {
-  return restoring([replace(Date, "now", { value: () => now, writable: true })], body);
+  return restoring([redefine(Date, "now", { value: () => now, writable: true })], body);
 }
 
-/** Calls a user's function inside `atTime`, so that `new Date()` reports that time too. */
+/** Calls a user's function inside `atTime`, so that `new Date()` and every other source report that time too. */
 function withStandIn<Result>(body: () => Result): Result {
   const real = Date;
   const now = real.now();
+  const clock = () => now;
   const realConstructor = real.prototype.constructor;
-  // A proxy rather than a subclass, because the codec accepts only dates with the real prototype.
-  const standIn = new Proxy(real, {
-    construct: (_, args, target) => Reflect.construct(real, args.length === 0 ? [now] : args, target) as object,
-    apply: () => new real(now).toString(),
-  });
+  const standIn = dateStandIn(clock);
   const seesReal = new Map<string, boolean>();
   const getter = (original: unknown, isConstructor: boolean) =>
     function get(): unknown {
@@ -49,28 +47,14 @@ function withStandIn<Result>(body: () => Result): Result {
       return seesReal.get(file) === true ? original : standIn;
     };
   const restorers = [
-    replace(real.prototype, "constructor", { get: getter(realConstructor, true), set: assignConstructor }),
-    replace(globalThis, "Date", { get: getter(real, false) }),
+    ...controlTime(clock),
+    redefine(real.prototype, "constructor", { get: getter(realConstructor, true), set: assignConstructor }),
+    redefine(globalThis, "Date", { get: getter(real, false) }),
   ];
   return restoring(restorers, body);
-}
-
-function restoring<Result>(restorers: readonly (() => void)[], body: () => Result): Result {
-  try {
-    return body();
-  } finally {
-    for (const restore of restorers) restore();
-  }
 }
 
 /** Lets an object that inherits from `Date.prototype` get its own constructor, as it could without the getter. */
 function assignConstructor(this: object, value: unknown): void {
   Object.defineProperty(this, "constructor", { value, writable: true, enumerable: true, configurable: true });
-}
-
-/** Returns a function that restores the property. */
-function replace(object: object, key: string, descriptor: PropertyDescriptor): () => void {
-  const original = Object.getOwnPropertyDescriptor(object, key) as PropertyDescriptor;
-  Object.defineProperty(object, key, { ...descriptor, configurable: true });
-  return () => Object.defineProperty(object, key, original);
 }

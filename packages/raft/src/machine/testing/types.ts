@@ -24,7 +24,7 @@ export interface TestMachine<State, Commands, Events = Record<never, never>> {
   readonly client: MachineClient<State, Commands>;
   /** The methods of the definition's `admin`. Use `repair` to set up the state for a test. */
   readonly admin: MachineAdmin<State>;
-  /** The clock, in milliseconds since 1970. Commands, migrations and queries get it from `Date.now()` and `new Date()`. */
+  /** The clock, in milliseconds since 1970. Commands, migrations and queries get it from `Date` and `Temporal.Now`. */
   readonly now: number;
   /** The version of the state. */
   readonly stateVersion: number;

@@ -1,10 +1,9 @@
 /**
  * Replaces the global clocks and sources of randomness, so that the seed also determines what versioned commands and migrations
  * read from them. Outside `within`, every replacement calls the original.
- *
- * Node.js modules are looked up at run time, because the simulator also runs in browsers.
  */
 // biome-ignore-all lint/style/noRestrictedGlobals: this file replaces them
+import { builtin, controlTime, dateStandIn, type Restore, redefine, restoring, syncNamedImports, wrap } from "../../runtime/controlled-time.js";
 import type { SeededRandom } from "./random.js";
 
 /** What the code of one simulated process sees. */
@@ -18,10 +17,8 @@ export interface Surroundings {
 interface Platform {
   readonly performance?: object;
   readonly crypto?: object;
-  readonly process?: { readonly getBuiltinModule?: (name: string) => object };
 }
 
-type Original = (...args: unknown[]) => unknown;
 /** Computes a result from the process's surroundings. `real` is what the original returned for the same arguments. */
 type Simulated = (surroundings: Surroundings, real: unknown, args: readonly unknown[]) => unknown;
 
@@ -40,58 +37,34 @@ export function within<T>(surroundings: Surroundings | null, body: () => T): T {
 
 /** Installs the replacements while `body` runs. That is too slow to do for each command, so it is done once for a whole run. */
 export function withControlledGlobals<T>(body: () => T): T {
-  const { performance, crypto, process } = globalThis as Platform;
-  const nodeCrypto = process?.getBuiltinModule?.("node:crypto");
-  const nodeModule = process?.getBuiltinModule?.("node:module") as { syncBuiltinESMExports(): void } | undefined;
+  const { performance, crypto } = globalThis as Platform;
+  const nodeCrypto = builtin("node:crypto");
+  const clock = () => current?.wallMs() ?? null;
   const restores = [
-    replace(Date, "now", ({ wallMs }) => wallMs()),
-    redefine(globalThis, "Date", controlledDate()),
+    syncNamedImports,
+    ...controlTime(clock),
+    redefine(globalThis, "Date", { value: dateStandIn(clock), writable: true }),
     replace(performance, "now", ({ monotonicMs }) => monotonicMs()),
     replace(Math, "random", ({ random }) => fraction(random)),
     replace(crypto, "randomUUID", uuid),
     // The function of the same name in node:crypto calls this one.
     replace(crypto, "getRandomValues", filled),
     replace(nodeCrypto, "randomUUID", uuid),
+    // The time and the version stay, and the random digits are replaced.
+    replace(nodeCrypto, "randomUUIDv7", (surroundings, real) => (real as string).slice(0, 15) + uuid(surroundings).slice(15)),
     replace(nodeCrypto, "randomBytes", filled),
     replace(nodeCrypto, "randomInt", integer),
   ];
-  // Named imports of a built-in module are copies, until they are synchronized.
-  nodeModule?.syncBuiltinESMExports();
-  try {
-    return body();
-  } finally {
-    for (const restore of restores.reverse()) restore();
-    nodeModule?.syncBuiltinESMExports();
-  }
+  syncNamedImports();
+  return restoring(restores, body);
 }
 
 /** The original always runs first, so invalid arguments throw as they do in production. */
-function replace(owner: object | undefined, name: string, simulated: Simulated): () => void {
-  const original = (owner as Record<string, Original | undefined> | undefined)?.[name];
-  if (owner === undefined || original === undefined) return () => undefined;
-  return redefine(owner, name, (...args: unknown[]) => {
+function replace(owner: object | undefined, name: string, simulated: Simulated): Restore {
+  return wrap(owner, name, (original) => (...args) => {
     const real = original.apply(owner, args);
     // With a callback, the result arrives after the command has returned.
     return current === null || real === undefined ? real : simulated(current, real, args);
-  });
-}
-
-/** Returns a function that undoes the change. */
-function redefine(owner: object, name: string, value: unknown): () => void {
-  const before = Object.getOwnPropertyDescriptor(owner, name);
-  Object.defineProperty(owner, name, { value, configurable: true, writable: true, enumerable: before?.enumerable ?? false });
-  return () => {
-    if (before === undefined) Reflect.deleteProperty(owner, name);
-    else Object.defineProperty(owner, name, before);
-  };
-}
-
-/** A proxy rather than a subclass, so that its instances have the real prototype. */
-function controlledDate(): DateConstructor {
-  return new Proxy(Date, {
-    construct: (real, args, target) =>
-      Reflect.construct(real, args.length === 0 && current !== null ? [current.wallMs()] : args, target) as object,
-    apply: (real) => (current === null ? real() : new real(current.wallMs()).toString()),
   });
 }
 
