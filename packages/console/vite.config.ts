@@ -17,8 +17,8 @@ export default defineConfig(({ mode }) => {
     build: {
       outDir: here(`../quorate/dist/web/${page}`),
       emptyOutDir: true,
-      // The oldest browsers with light-dark(), on which the themes depend.
-      target: ["chrome123", "firefox120", "safari17.5"],
+      // The oldest browsers with `Map.prototype.getOrInsert`, the newest feature that the pages use.
+      target: ["chrome145", "firefox144", "safari26.2"],
       modulePreload: false,
       reportCompressedSize: false,
       // test/size.test.ts enforces the real budget.

@@ -235,18 +235,9 @@ function discoveryLogOf({ log }: ReplicaExtras, write: WriteLog | null): NonNull
   };
 }
 
-interface Deferred<T> {
-  readonly promise: Promise<T>;
-  resolve(value: T): void;
-  reject(error: Error): void;
-}
-
-function deferred<T>(): Deferred<T> {
-  let settlers: Omit<Deferred<T>, "promise"> = { resolve: () => undefined, reject: () => undefined };
-  const promise = new Promise<T>((resolve, reject) => {
-    settlers = { resolve, reject };
-  });
+function deferred<T>(): PromiseWithResolvers<T> {
+  const resolvers = Promise.withResolvers<T>();
   // A program may await only one of these promises.
-  promise.catch(() => undefined);
-  return { promise, ...settlers };
+  resolvers.promise.catch(() => undefined);
+  return resolvers;
 }

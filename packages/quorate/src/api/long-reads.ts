@@ -16,10 +16,8 @@ export class LongReads {
   /** `deadline`: a time of `performance.now()`, after which nobody waits for the result. */
   async finish<T>(steps: Steps<T>, deadline: number): Promise<T> {
     const before = this.#last;
-    let end = (): void => undefined;
-    this.#last = new Promise((resolve) => {
-      end = resolve;
-    });
+    const { promise, resolve: end } = Promise.withResolvers<void>();
+    this.#last = promise;
     try {
       await before;
       for (;;) {

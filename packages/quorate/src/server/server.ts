@@ -304,10 +304,7 @@ async function openFrontEnd(setup: Setup) {
     traffic: metrics?.portMeters.peers ?? new Map(),
     processes: extras.processes,
   });
-  let setReady = (): void => undefined;
-  const ready = new Promise<void>((resolve) => {
-    setReady = resolve;
-  });
+  const { promise: ready, resolve: setReady } = Promise.withResolvers<void>();
   const parts = { listenClient, services, grpc, connections, ready, warn };
   const port = extras.clientPort === false ? null : await (await loadClientPort()).openClientPort(options, parts);
   isExposed = port?.isExposed === true;

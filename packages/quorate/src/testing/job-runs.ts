@@ -73,7 +73,7 @@ export class JobRuns {
   }
 
   get hasRealTimer(): boolean {
-    return [...this.#resources.values()].some(({ type, handle }) => type === "Timeout" && handle?.hasRef() === true);
+    return this.#resources.values().some(({ type, handle }) => type === "Timeout" && handle?.hasRef() === true);
   }
 
   /** Waits for one slice, or until a run ends. Resolves with false at once if no run has real work pending. */
@@ -110,7 +110,7 @@ export class JobRuns {
   #isBusy(run: Run): boolean {
     return (
       !HAS_HOOKS ||
-      [...this.#resources.values()].some((each) => each.run === run && (each.handle === null || each.handle.hasRef())) ||
+      this.#resources.values().some((each) => each.run === run && (each.handle === null || each.handle.hasRef())) ||
       process.getActiveResourcesInfo().some((type) => SHARED.test(type))
     );
   }

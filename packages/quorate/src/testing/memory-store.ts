@@ -148,10 +148,7 @@ interface ClientSettings {
 function connect(member: MemoryMember, clients: Set<Store<unknown>>, settings: ClientSettings): MemoryClient<unknown> {
   const channel = member.connect();
   const log = { ...settings.log };
-  let fail = (_error: Error): void => undefined;
-  const failed = new Promise<Error>((resolve) => {
-    fail = resolve;
-  });
+  const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
   const client = Store.over(channel, settings.codec, {
     log,
     drainTimeoutMs: settings.drainTimeoutMs,

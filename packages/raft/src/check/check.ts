@@ -142,16 +142,11 @@ class KeySearch<State> {
 }
 
 function groupOperations<State>(operations: readonly Operation[], model: Model<State>): Map<Key, Operation[]> {
-  const groups = new Map<Key, Operation[]>();
-  for (const operation of operations) {
+  return Map.groupBy(operations, (operation) => {
     const wrong = wrongTimes(operation) ?? model.validate?.(operation) ?? null;
     if (wrong !== null) throw new HistoryError(`${wrong} (${describeOperation(operation)})`);
-    const key = model.partition === undefined ? operation.key : model.partition(operation);
-    const members = groups.get(key);
-    if (members === undefined) groups.set(key, [operation]);
-    else members.push(operation);
-  }
-  return groups;
+    return model.partition === undefined ? operation.key : model.partition(operation);
+  });
 }
 
 function wrongTimes({ call, return: end }: Operation): string | null {

@@ -19,8 +19,8 @@ export abstract class TestProcess {
   readonly disk: VirtualDisk;
   protected readonly run: Run;
   protected readonly clock: VirtualClock;
-  protected readonly ended: Promise<void>;
-  #resolveEnded = (): void => undefined;
+  readonly #ended = Promise.withResolvers<void>();
+  protected readonly ended = this.#ended.promise;
 
   constructor(run: Run, id: string, disk: VirtualDisk) {
     const { time } = run;
@@ -32,9 +32,6 @@ export abstract class TestProcess {
       contexts: ASYNC_CONTEXTS,
       date: () => new Date(time.date).toISOString(),
       unixSeconds: () => Math.floor(time.date / 1000),
-    });
-    this.ended = new Promise((resolve) => {
-      this.#resolveEnded = resolve;
     });
   }
 
@@ -70,7 +67,7 @@ export abstract class TestProcess {
       this.disk.kill();
       this.run.network.crash(firstAddress(this.id));
       this.stop();
-      this.#resolveEnded();
+      this.#ended.resolve();
     });
   }
 

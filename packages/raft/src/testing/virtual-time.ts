@@ -109,7 +109,7 @@ export class VirtualTime implements Timing {
     const { call, handler } = this.#pending;
     if (handler.size === 0) return call.size === 0;
     const callers = new Set(call.values());
-    return [...handler.keys()].some((each) => !callers.delete(each)) || callers.size === 0;
+    return handler.keys().some((each) => !callers.delete(each)) || callers.size === 0;
   }
 
   async #run(): Promise<void> {

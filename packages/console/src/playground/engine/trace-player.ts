@@ -99,12 +99,11 @@ export class TracePlayer implements Player {
     const [from = "", to = ""] = (record.type === "send" ? [record.node, record.to] : [record.from, record.node]).map(nameOf);
     // The sender and the receiver may list a message's fields in different orders.
     const key = JSON.stringify([from, to, message], Object.keys(message).sort());
-    const waiting = unreceived.get(key) ?? [];
+    const waiting = unreceived.getOrInsert(key, []);
     if (record.type === "send") {
       const flight = { id: now, from, to, message, sentAt: now, arrivesAt: now + 2 * LOST_RECORDS, endsAt: now + LOST_RECORDS };
       this.#flights.push(flight);
       waiting.push(flight);
-      unreceived.set(key, waiting);
       return;
     }
     const flight = waiting.pop();

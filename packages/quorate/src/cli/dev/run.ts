@@ -46,14 +46,14 @@ function fromHere(path: string): string {
 }
 
 class DevCluster {
+  readonly #quit = Promise.withResolvers<string>();
   /** Resolves when the user quits, or no node is left. */
-  readonly quit: Promise<string>;
+  readonly quit = this.#quit.promise;
   readonly #plan: DevPlan;
   readonly #screen: Screen;
   readonly #supervisor: Supervisor;
   readonly #timer: NodeJS.Timeout;
   readonly #recent: RecentLine[] = [];
-  #quit: (reason: string) => void = () => {};
   #stopping = false;
   /** The processes and their phases, as last told to the nodes. */
   #lastSent = "";
@@ -62,9 +62,6 @@ class DevCluster {
 
   constructor(plan: DevPlan, open: (input: ScreenInput) => Screen) {
     this.#plan = plan;
-    this.quit = new Promise((resolve) => {
-      this.#quit = resolve;
-    });
     const children = plan.nodes.map((node) => ({
       name: node.name,
       clientAddress: node.clientAddress,
@@ -75,7 +72,7 @@ class DevCluster {
       onEvent: (name, event) => this.#print({ source: "node", name, level: event.level, text: event.text }),
       asked: ({ action, name }) => this.#command(`${action} ${name}`),
     });
-    this.#screen = open({ line: (line) => this.#command(line), quit: () => this.#quit("asked to") });
+    this.#screen = open({ line: (line) => this.#command(line), quit: () => this.#quit.resolve("asked to") });
     this.#timer = setInterval(() => this.#show(), REFRESH_INTERVAL_MS);
     this.#supervisor.startAll();
   }
@@ -120,7 +117,7 @@ class DevCluster {
             `${name}: ${processState.phase === "dead" ? (processState.reason ?? processState.how) : processState.phase}`,
         );
       this.failure = `no node could be started: ${reasons.join("; ")}`;
-      this.#quit("no node could be started");
+      this.#quit.resolve("no node could be started");
     }
   }
 
@@ -144,7 +141,7 @@ class DevCluster {
       case "nothing":
         return;
       case "quit":
-        this.#quit("asked to");
+        this.#quit.resolve("asked to");
         return;
       case "help":
         for (const text of HELP) this.#respond("help", text);

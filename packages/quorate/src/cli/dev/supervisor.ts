@@ -57,7 +57,7 @@ export class Supervisor {
 
   /** True if no child runs and none ever reported, so there is nothing to wait for. */
   get allFailedToStart(): boolean {
-    return [...this.#children.values()].every((child) => !child.alive && !child.everReported);
+    return this.#children.values().every((child) => !child.alive && !child.everReported);
   }
 
   /** Asks all children to stop, kills those that take too long, and starts none again. */

@@ -85,7 +85,7 @@ export function initialCluster(
       throw misconfigured(`${origin} contains ${shown(part)}: write each member as name=URL, like a=http://10.0.0.1:2380`);
     const url = tcpOnly(origin, parseUrl(origin, text));
     checkScheme(origin, url, peer.listen);
-    addresses.set(unescaped(member), [...(addresses.get(unescaped(member)) ?? []), dialable(url)]);
+    addresses.getOrInsert(unescaped(member), []).push(dialable(url));
   }
   if (addresses.size === 0) addresses.set(name, [peer.advertised ?? peer.fallback]);
   const members = [...addresses].map(([member, [address = ""]]) => ({ name: shortened(member), address }));

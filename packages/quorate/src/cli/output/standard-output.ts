@@ -14,19 +14,16 @@ const READER_GONE: ReadonlySet<string> = new Set(["EPIPE", "EIO", "ECONNRESET", 
 export type StandardStream = NodeJS.WriteStream & { readonly fd: number };
 
 export class StandardOutput {
+  readonly #gone = Promise.withResolvers<void>();
   /** Resolves when the reader has closed the output, as with `| head -1`. */
-  readonly readerGone: Promise<void>;
+  readonly readerGone = this.#gone.promise;
   readonly #stream: StandardStream;
-  #gone: () => void = () => {};
   #failure: Error | null = null;
   #hasFailed = false;
   #linesLeftOut = 0;
 
   constructor(stream: StandardStream) {
     this.#stream = stream;
-    this.readerGone = new Promise((resolve) => {
-      this.#gone = resolve;
-    });
     stream.on("error", (error: Error) => this.#failed(error));
   }
 
@@ -76,7 +73,7 @@ export class StandardOutput {
   #failed(error: Error): void {
     const code = "code" in error && typeof error.code === "string" ? error.code : "";
     this.#hasFailed = true;
-    if (READER_GONE.has(code)) this.#gone();
+    if (READER_GONE.has(code)) this.#gone.resolve();
     else this.#failure ??= error;
   }
 }

@@ -40,7 +40,7 @@ export function describeClusters(responses: readonly StatusResponse[]): string |
   const clusters = new Map<bigint, string[]>();
   for (const response of responses)
     if (!isUnreachable(response) && response.clusterId !== 0n)
-      clusters.set(response.clusterId, [...(clusters.get(response.clusterId) ?? []), response.endpoint]);
+      clusters.getOrInsert(response.clusterId, []).push(response.endpoint);
   if (clusters.size < 2) return null;
   const each = Array.from(clusters, ([id, endpoints]) => `cluster ${id.toString(16)} at ${endpoints.join(", ")}`);
   return `the endpoints belong to ${clusters.size} different clusters (${each.join("; ")}): stop the members of the wrong cluster, or remove their endpoints`;

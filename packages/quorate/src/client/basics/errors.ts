@@ -2,7 +2,7 @@
  * The store's errors, discriminated by `code`. As in @quorate/raft, `outcome` says whether the request was executed (after
  * "unknown", only a read can tell), and `retry` says whether the same request may succeed later ("now") or not ("never").
  */
-import { inspect, types } from "node:util";
+import { inspect } from "node:util";
 import { type ErrorSubject, matchAcrossCopies, StructuredError, type Wording } from "@quorate/raft/internal";
 import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorate/raft/runtime";
 
@@ -90,7 +90,7 @@ export function describeValue(value: unknown): string {
 }
 
 function isError(value: unknown): value is Error {
-  return value instanceof Error || types.isNativeError(value);
+  return value instanceof Error || Error.isError(value);
 }
 
 export function messageOf(error: unknown): string {

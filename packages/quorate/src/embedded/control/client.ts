@@ -24,32 +24,23 @@ export class ControlClient {
   clientAddress: string | null = null;
   ownerOptions: Report["options"] | undefined;
   readiness: Readiness;
-  readonly started: Promise<NodeStatus>;
-  readonly ready: Promise<void>;
-  readonly failed: Promise<string>;
+  readonly #started = Promise.withResolvers<NodeStatus>();
+  readonly started = this.#started.promise;
+  readonly #ready = Promise.withResolvers<void>();
+  readonly ready = this.#ready.promise;
+  readonly #failed = Promise.withResolvers<string>();
+  readonly failed = this.#failed.promise;
 
   readonly #channel: SocketChannel;
   readonly #disconnected: Readiness;
   readonly #closed = new AbortController();
   /** Of the latest report from the current owner. Null while there is no connection. */
   #sequence: number | null = null;
-  #onStarted = (_status: NodeStatus): void => undefined;
-  #onReady = (): void => undefined;
-  #onFailed = (_reason: string): void => undefined;
 
   constructor(directory: string) {
     this.#channel = new SocketChannel(directory, "control");
     this.#disconnected = { ready: false, reason: `the process that owns ${directory} is starting, stopping or not responding` };
     this.readiness = this.#disconnected;
-    this.started = new Promise((resolve) => {
-      this.#onStarted = resolve;
-    });
-    this.ready = new Promise((resolve) => {
-      this.#onReady = resolve;
-    });
-    this.failed = new Promise((resolve) => {
-      this.#onFailed = resolve;
-    });
     void this.#follow();
   }
 
@@ -152,9 +143,9 @@ export class ControlClient {
     this.clientAddress = report.clientAddress;
     this.readiness = report.readiness;
     this.ownerOptions = report.options;
-    if (report.status !== null) this.#onStarted(report.status);
-    if (report.failure !== null) this.#onFailed(report.failure);
-    if (report.readiness.ready || report.isOnlyPortClosed === true) this.#onReady();
+    if (report.status !== null) this.#started.resolve(report.status);
+    if (report.failure !== null) this.#failed.resolve(report.failure);
+    if (report.readiness.ready || report.isOnlyPortClosed === true) this.#ready.resolve();
   }
 }
 

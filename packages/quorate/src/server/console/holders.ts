@@ -132,9 +132,7 @@ function* scanning({ leases }: KvMachine, readable: Readable, filter: string, le
       const name = key.endsWith(suffix) ? key.slice(0, -suffix.length) : null;
       if (name === null) continue;
       if (id === filter || name.includes(filter)) matching.add(name);
-      const queue = queues.get(name);
-      if (queue === undefined) queues.set(name, [key]);
-      else queue.push(key);
+      queues.getOrInsert(name, []).push(key);
     }
     if (isVisible && (matchesId || firstKey !== null) && ++total <= MAX_ROWS) {
       const shown = firstKey === null ? null : shortened(text(keyToBytes(firstKey)));

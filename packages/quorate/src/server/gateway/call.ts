@@ -30,8 +30,9 @@ export interface Target {
 export class GatewayCall implements StreamCall, Expiring, Waiting {
   readonly context: CallContext;
   readonly expiresAt: number;
+  readonly #finished = Promise.withResolvers<void>();
   /** Resolves when the response is closed and the handler has finished, so that canceled calls still count against the limits. */
-  readonly finished: Promise<void>;
+  readonly finished = this.#finished.promise;
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
   readonly #target: Target;
@@ -42,7 +43,6 @@ export class GatewayCall implements StreamCall, Expiring, Waiting {
   readonly #startedAt = performance.now();
   #listener: StreamListener | null = null;
   #handling: Promise<void> | undefined;
-  #setFinished: (handling: Promise<void> | undefined) => void = () => undefined;
   #hasRequest = false;
   #isPaused = false;
   /** The call has its status. The response may still be waiting for the client. */
@@ -51,9 +51,6 @@ export class GatewayCall implements StreamCall, Expiring, Waiting {
   constructor(request: IncomingMessage, response: ServerResponse, target: Target, context: CallContext, host: CallHost) {
     this.context = context;
     this.expiresAt = this.#startedAt + (context.timeoutMs ?? Number.POSITIVE_INFINITY);
-    this.finished = new Promise((resolve) => {
-      this.#setFinished = resolve;
-    });
     this.#request = request;
     this.#response = response;
     this.#target = target;
@@ -131,7 +128,7 @@ export class GatewayCall implements StreamCall, Expiring, Waiting {
     this.#conclude(GrpcCode.CANCELLED);
     this.#writer.discard();
     this.#host.unread.remove(this);
-    this.#setFinished(this.#handling);
+    this.#finished.resolve(this.#handling);
   }
 
   get #clientStreams(): boolean {

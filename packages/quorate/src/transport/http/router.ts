@@ -23,8 +23,7 @@ export function httpRouter(
   fallback: (path: string) => HttpResponse | null,
   trusted?: Caller,
 ): RequestListener {
-  const byPath = new Map<string, HttpRoute[]>();
-  for (const route of routes) byPath.set(route.path, [...(byPath.get(route.path) ?? []), route]);
+  const byPath = Map.groupBy(routes, ({ path }) => path);
 
   const dispatch = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname, query } = targetOf(request.url ?? "/");

@@ -164,9 +164,7 @@ class Columns {
     for (const item of shown) {
       if (item.number === null) continue;
       last = Math.max(last, this.#callColumn(item));
-      const items = slots.get(last);
-      if (items === undefined) slots.set(last, [item]);
-      else items.push(item);
+      slots.getOrInsert(last, []).push(item);
     }
     return { slots, last };
   }

@@ -49,8 +49,8 @@ function passagesOf(simplified: readonly Simplified[]): readonly Passage[] {
   const dequeues = new Map<string, Operation[]>();
   for (const item of simplified) {
     const { f, input, output, return: end } = item.operation;
-    if (f === "enqueue") push(enqueues, canonicalText(input), item);
-    else if (end !== null && output !== null) push(dequeues, canonicalText(output), item.operation);
+    if (f === "enqueue") enqueues.getOrInsert(canonicalText(input), []).push(item);
+    else if (end !== null && output !== null) dequeues.getOrInsert(canonicalText(output), []).push(item.operation);
   }
   const passages: Passage[] = [];
   for (const [value, [enqueue, ...more]] of enqueues) {
@@ -59,12 +59,6 @@ function passagesOf(simplified: readonly Simplified[]): readonly Passage[] {
     passages.push({ enqueue, dequeue });
   }
   return passages;
-}
-
-function push<Item>(lists: Map<string, Item[]>, value: string, item: Item): void {
-  const list = lists.get(value);
-  if (list === undefined) lists.set(value, [item]);
-  else list.push(item);
 }
 
 function endOf(operation: Operation): number {

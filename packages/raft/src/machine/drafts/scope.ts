@@ -168,7 +168,7 @@ export class DraftScope implements ViewScope {
   readInherited(draft: Draft, key: string): void {
     if (this.purpose === "query") return;
     this.#inheritedReads ??= new Map();
-    this.#inheritedReads.set(draft, (this.#inheritedReads.get(draft) ?? new Set<string>()).add(key));
+    this.#inheritedReads.getOrInsertComputed(draft, () => new Set()).add(key);
   }
 
   readAbsent(key: PropertyKey): void {

@@ -194,7 +194,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     const command = commands.get(name);
     if (command === undefined)
       throw new Error(`the log has the command ${shown(name)}, but the machine does not: ${CONVERT_FIRST}`);
-    if ([...versioning.migrations.keys()].some((version) => version <= versioning.allowed))
+    if (versioning.migrations.keys().some((version) => version <= versioning.allowed))
       throw new Error(`the log has the classic command ${name}, but this code expects a migrated state: ${CONVERT_FIRST}`);
     this.isPristine = false;
     this.#incoming = null;

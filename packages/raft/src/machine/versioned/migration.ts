@@ -46,7 +46,7 @@ export function* runMigration(
   const migrated = isNewState(result, root) ? localized(result as object) : root;
   const found = yield* differences(codec, tree.root, root);
   const expected = decode(codec, initial) as object;
-  const isLast = ![...versioning.migrations.keys()].some((each) => each > migrator.version && each <= versioning.initialVersion);
+  const isLast = !versioning.migrations.keys().some((each) => each > migrator.version && each <= versioning.initialVersion);
   // Arrow functions return values by accident, as in `(state) => state.list.map(update)`, and that must not replace the state.
   const refuse = (what: string): never => {
     throw new InvalidValue(`it ${what}: ${RETURN_REMEDY}`);

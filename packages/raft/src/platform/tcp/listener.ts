@@ -328,7 +328,7 @@ export class TcpListener {
     if (this.#greeted.size < maxAccepted) return null;
     // Peers that this node dials itself take precedence.
     const other = this.#context.isPeer(hello.name)
-      ? [...this.#greeted.values()].find((each) => each.greeted !== null && !this.#context.isPeer(each.greeted.hello.name))
+      ? this.#greeted.values().find((each) => each.greeted !== null && !this.#context.isPeer(each.greeted.hello.name))
       : undefined;
     if (other === undefined) return `this node has reached its limit of ${maxAccepted} peer connections`;
     this.#drop(other);

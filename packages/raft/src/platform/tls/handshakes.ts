@@ -47,7 +47,7 @@ export class Handshakes {
     if (parent && this.#pending.has(parent)) return parent;
     const { remoteAddress, remotePort } = inner;
     if (remotePort === undefined) return undefined;
-    return [...this.#pending.keys()].find((each) => each.remotePort === remotePort && each.remoteAddress === remoteAddress);
+    return this.#pending.keys().find((each) => each.remotePort === remotePort && each.remoteAddress === remoteAddress);
   }
 
   #handshake(socket: Socket, accepted: Accepted): void {

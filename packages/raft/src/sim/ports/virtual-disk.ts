@@ -118,7 +118,7 @@ export class VirtualDisk {
   }
 
   get usedBytes(): number {
-    return [...this.#names.values()].reduce((sum, { length }) => sum + length, 0);
+    return this.#names.values().reduce((sum, { length }) => sum + length, 0);
   }
 
   get paths(): readonly string[] {

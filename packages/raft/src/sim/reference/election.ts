@@ -59,9 +59,8 @@ export function roleChanged(cluster: Cluster, server: Server, event: TracedEvent
 }
 
 function beginPreVote({ id, log }: Server, { preCampaigns }: TermState): void {
-  const ends = preCampaigns.get(id);
-  if (ends === undefined) preCampaigns.set(id, [log.last]);
-  else if (!ends.some((end) => samePosition(end, log.last))) ends.push(log.last);
+  const ends = preCampaigns.getOrInsert(id, []);
+  if (!ends.some((end) => samePosition(end, log.last))) ends.push(log.last);
 }
 
 function beginCampaign(server: Server, state: TermState): void {

@@ -124,7 +124,7 @@ export const sendReadResponse: MessageCheck<"ReadIndexResponse"> = (cluster, ser
     if (request?.arrival.term !== term)
       refuse("readAnswer", `${server.id} responds to read ${requestId} of ${to} in term ${term} without a request`);
     checkConfirmed(leadership, request.arrival, readIndex, `read ${requestId} of ${to}`);
-    leadership.sentReadIndexes.set(key, [...(leadership.sentReadIndexes.get(key) ?? []), readIndex]);
+    leadership.sentReadIndexes.getOrInsert(key, []).push(readIndex);
   }
   if (request === undefined) return;
   request.pending -= 1;

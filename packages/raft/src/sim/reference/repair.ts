@@ -144,7 +144,6 @@ export const receiveEntryStatusResponse: MessageCheck<"EntryStatusResponse"> = (
       Math.min(repair.leaderLastIndexes.get(message.term) ?? Infinity, message.lastLogIndex),
     );
   if (message.status !== "dontHave") return;
-  const responses = repair.missingOn.get(entryIdOf(message)) ?? new Map<MemberId, Term>();
+  const responses = repair.missingOn.getOrInsertComputed(entryIdOf(message), () => new Map());
   responses.set(from, Math.max(responses.get(from) ?? 0, message.term));
-  repair.missingOn.set(entryIdOf(message), responses);
 };

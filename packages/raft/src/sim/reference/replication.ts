@@ -134,9 +134,8 @@ export const receiveAppendEntries: MessageCheck<"AppendEntries"> = (cluster, ser
   const last = prevLogIndex + entries.length;
   addRange(inbox.entries, prevLogIndex + 1, last);
   inbox.commit = Math.max(inbox.commit, Math.min(leaderCommit, last));
-  const ends = inbox.requests.get(prevLogIndex);
-  if (ends === undefined) inbox.requests.set(prevLogIndex, [last]);
-  else if (!ends.includes(last)) ends.push(last);
+  const ends = inbox.requests.getOrInsert(prevLogIndex, []);
+  if (!ends.includes(last)) ends.push(last);
 };
 
 export const sendHeartbeat: MessageCheck<"Heartbeat"> = (cluster, server, to, message) => {

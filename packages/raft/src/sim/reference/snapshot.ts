@@ -35,9 +35,9 @@ export function snapshot(cluster: Cluster, server: Server, record: SnapshotRecor
   const end = endOf(record);
   checkCommitted(cluster, end, server.id);
   if (record.received) {
-    const wasFullyReceived = [...server.incomingSnapshots.values()].some(
-      (incoming) => samePosition(incoming.end, end) && isComplete(incoming),
-    );
+    const wasFullyReceived = server.incomingSnapshots
+      .values()
+      .some((incoming) => samePosition(incoming.end, end) && isComplete(incoming));
     if (!wasFullyReceived) refuse("snapshotFromLeader", `${server.id} has snapshot ${show(end)}, but never received all of it`);
     for (const [key, incoming] of server.incomingSnapshots)
       if (incoming.end.index <= end.index) server.incomingSnapshots.delete(key);

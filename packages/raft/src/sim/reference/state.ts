@@ -60,7 +60,7 @@ export interface Leadership {
   readonly confirmed: Map<MemberId, number>;
   confirmedRound: number;
   /** Its unused responses to followers' reads, by requester/requestId. A duplicated request has two. */
-  readonly sentReadIndexes: Map<string, readonly Index[]>;
+  readonly sentReadIndexes: Map<string, Index[]>;
   /** The members to which it has sent TimeoutNow. */
   readonly timeoutNowTargets: Set<MemberId>;
 }

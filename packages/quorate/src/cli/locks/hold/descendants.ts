@@ -50,8 +50,8 @@ export class Descendants {
   scan(): readonly ProcessInfo[] | null {
     const all = this.#table.list();
     const byPid = new Map(all.map((each) => [each.pid, each]));
-    const children = groupBy(all, (each) => each.parent);
-    const sessions = groupBy(all, (each) => each.session);
+    const children = Map.groupBy(all, (each) => each.parent);
+    const sessions = Map.groupBy(all, (each) => each.session);
     const isKnown = ({ pid, started }: ProcessInfo): boolean => pid === this.#command || this.#known.get(pid) === started;
     const found = new Set<ProcessInfo>();
     const add = (processes: readonly ProcessInfo[] = []): void => {
@@ -103,14 +103,4 @@ function lineage(byPid: ReadonlyMap<number, ProcessInfo>, pid: number): Readonly
     if (parent > 0) pids.add(parent);
   }
   return pids;
-}
-
-function groupBy(processes: readonly ProcessInfo[], keyOf: (each: ProcessInfo) => number): Map<number, ProcessInfo[]> {
-  const groups = new Map<number, ProcessInfo[]>();
-  for (const each of processes) {
-    const group = groups.get(keyOf(each));
-    if (group === undefined) groups.set(keyOf(each), [each]);
-    else group.push(each);
-  }
-  return groups;
 }
