@@ -1,6 +1,6 @@
 // Bundles a package's compiled modules. Node.js spends most of its time to load hundreds of small modules on finding and linking them.
 import { builtinModules } from "node:module";
-import { basename } from "node:path";
+import { basename, resolve } from "node:path";
 import { build } from "rolldown";
 import { esmExternalRequirePlugin } from "rolldown/plugins";
 
@@ -28,9 +28,10 @@ export async function bundle({ from, to }, { format, platform = "node", entries,
     platform,
     // Both packages must use the same copy of the library.
     external: /^@quorate\/raft/,
-    resolve: { mainFields: ["module", "main"] },
+    // prom-client requires "http", which must not become an import. node-http.ts says why.
+    resolve: { mainFields: ["module", "main"], alias: { http: resolve(from, "transport/http/node-http.js") } },
     // CommonJS dependencies require built-in modules, which fails once an application has bundled them as an ES module.
-    plugins: [esmExternalRequirePlugin({ external: [/^node:/, ...builtinModules] })],
+    plugins: [esmExternalRequirePlugin({ external: [/^node:/, ...builtinModules.filter((name) => name !== "http")] })],
     output: {
       dir: to,
       format,

@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import { readSources } from "./layout.js";
 import { lineOf, nodesOf } from "./scanner.js";
 
-const NETWORK_MODULE = /^node:(net|tls|https?|http2|dgram|dns(\/promises)?)$/;
+const NETWORK_MODULE = /^node:(net|tls|https?|http2|dgram|dns(\/promises)?)$|\/node-http\.js$/;
 const MAY_LOOK_UP = new Set(["connect", "createConnection", "request", "get", "Socket", "createSocket", "lookup"]);
 /** The options that replace Node's lookup, or make it unnecessary. */
 const SAFE_OPTION = /^(lookup(: rotatingLookup\(|$)|createConnection\b|socket\b)/;
@@ -57,7 +57,7 @@ function bypasses(source: string): number[] {
 test.each([
   ['import { connect } from "node:net"; connect({ host, port });', 1],
   ['import { connect as open } from "node:tls"; open({ host, lookup: dns.lookup });', 1],
-  ['import { request } from "node:http"; const send = request;', 1],
+  ['import { request } from "../http/node-http.js"; const send = request;', 1],
   ['import https from "node:https"; https.get(url);', 1],
   ['import { lookup } from "node:dns/promises"; await lookup(host);', 1],
   ["await fetch(url);", 1],

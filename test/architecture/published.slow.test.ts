@@ -77,6 +77,17 @@ describe("size", () => {
   });
 });
 
+test("no module imports node:http, which would also load the implementation of fetch", () => {
+  const folder = join(project, "node_modules");
+  const modules = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".js"));
+  const importersOf = (builtin: string): string[] =>
+    modules.filter((name) =>
+      new RegExp(`(from |import ?\\(?)"(node:)?${builtin}"`).test(readFileSync(join(folder, name), "utf8")),
+    );
+  expect(importersOf("https")).not.toEqual([]);
+  expect(importersOf("http")).toEqual([]);
+});
+
 describe.each([
   { format: "ES modules", load: "await import", flags: [], extension: "js" },
   { format: "CommonJS", load: "require", flags: [LIKE_JEST], extension: "cjs" },

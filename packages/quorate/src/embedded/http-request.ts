@@ -1,4 +1,5 @@
 /** Requests to the HTTP routes of a member, with the same addresses, TLS settings and error texts as gRPC calls. */
+import type { IncomingMessage } from "node:http";
 import { request as secureRequest } from "node:https";
 import type { Socket } from "node:net";
 import { rotatingLookup, type TlsCredentials } from "@quorate/raft/internal";
@@ -8,7 +9,7 @@ import { askRefusal } from "../client/transport/http2/ask-refusal.js";
 import { describeConnectionError } from "../client/transport/http2/connection-errors.js";
 import { dial } from "../client/transport/http2/dial.js";
 import { secureOptions } from "../client/transport/tls.js";
-import { request , type IncomingMessage } from "node:http";
+import { request } from "../transport/http/node-http.js";
 
 export interface HttpSettings {
   readonly timeoutMs: number;

@@ -2,9 +2,10 @@
  * The HTTP routes on the local socket of an embedded member: those of the client port, and the console. Only the owner of the data
  * directory can open that socket, so its callers are trusted like the application itself.
  */
+import type { Server } from "node:http";
 import type { RaftNode } from "@quorate/raft";
 import { IN_PROCESS } from "../transport/context.js";
-import { createServer , type Server } from "node:http";
+import { createServer } from "../transport/http/node-http.js";
 import { type HttpRoute, jsonResponse, textResponse } from "../transport/http/route.js";
 import { httpRouter } from "../transport/http/router.js";
 import { PURGE_PATH, READINESS_PATH } from "./http/local-protocol.js";

@@ -7,11 +7,12 @@
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { attach } from "../../embedded/attach.js";
 import { ACTIONS_HEADER } from "../../server/http/local-protocol.js";
-import { createServer, request , type IncomingMessage, type ServerResponse } from "node:http";
+import { createServer, request } from "../../transport/http/node-http.js";
 import { checkAttachable } from "../calls/channels.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import type { ConsoleSettings } from "./commands.js";

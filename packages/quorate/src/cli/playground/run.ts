@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { pageDirectory } from "../../api/package-files.js";
 import { pageRoutes } from "../../server/http/pages.js";
-import { createServer } from "node:http";
+import { createServer } from "../../transport/http/node-http.js";
 import { httpRouter } from "../../transport/http/router.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import type { PlaygroundSettings } from "./commands.js";

@@ -1,6 +1,7 @@
 /** Requests another member's report from its client port. */
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
 import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import { createSecureContext, rootCertificates } from "node:tls";
 import {
@@ -12,7 +13,7 @@ import {
   tlsErrorText,
 } from "@quorate/raft/internal";
 import { z } from "zod";
-import { Agent, request , type IncomingMessage } from "node:http";
+import { Agent, request } from "../../transport/http/node-http.js";
 import type { ServerOptions } from "../options/table.js";
 import { HISTORY_SECONDS } from "./samples.js";
 import type { MemberReport } from "./wire.js";

@@ -4,7 +4,7 @@
  */
 
 import type { GrpcError } from "../../transport/grpc/status.js";
-import { STATUS_CODES } from "node:http";
+import { STATUS_CODES } from "../../transport/http/node-http.js";
 import { type HttpResponse, httpStatusOf, jsonResponse } from "../../transport/http/route.js";
 
 export function errorResponse(error: GrpcError): HttpResponse {

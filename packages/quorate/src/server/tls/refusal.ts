@@ -5,7 +5,7 @@ import { TOO_MANY_REQUESTS } from "../../api/index.js";
 import type { Method, Routes } from "../../transport/grpc/router.js";
 import { GrpcServer } from "../../transport/grpc/server.js";
 import type { GrpcError } from "../../transport/grpc/status.js";
-import { createServer } from "node:http";
+import { createServer } from "../../transport/http/node-http.js";
 import { limitRequestTime } from "../../transport/http/slow-requests.js";
 import { ErrorCode, FRAME_HEADER_BYTES, FrameType, writeFrameHeader } from "../../transport/http2/frames.js";
 import type { ProtocolServers } from "../../transport/port/client-port.js";

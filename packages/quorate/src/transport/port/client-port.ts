@@ -3,6 +3,7 @@
  * protocol a connection speaks: the HTTP/2 preface begins with "PRI", which is not a method of HTTP/1.1. With TLS, the
  * HTTP routes are also served over HTTP/2 (http2-relay.ts).
  */
+import type { Server as HttpServer, RequestListener } from "node:http";
 import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { isLoopback, isLoopbackByName, listenOptions, whenCaWithdrawn } from "@quorate/raft/internal";
@@ -11,7 +12,7 @@ import type { Via } from "../context.js";
 import { isGrpc } from "../grpc/request.js";
 import type { GrpcServer } from "../grpc/server.js";
 import type { Fallback } from "../grpc/session.js";
-import { createServer as createHttpServer , type Server as HttpServer, type RequestListener } from "node:http";
+import { createServer as createHttpServer } from "../http/node-http.js";
 import { limitRequestTime } from "../http/slow-requests.js";
 import { ConnectionLimit } from "./connection-limit.js";
 import { holdUntil } from "./early-clients.js";

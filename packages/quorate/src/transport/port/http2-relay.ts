@@ -3,11 +3,12 @@
  * but browsers, curl and Prometheus offer both too. Each of their requests is relayed to the HTTP/1.1 server over an in-memory
  * connection, so that the routes, their guards and their limits exist only once.
  */
+import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { shareCaller } from "../caller.js";
 import { type Metadata, metadataValue } from "../context.js";
-import { request as sendRequest , type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders } from "node:http";
+import { request as sendRequest } from "../http/node-http.js";
 import { ErrorCode, PreparedHeaders, type Stream } from "../index.js";
 
 /** The HTTP clients of Bun and Deno cannot be relied on to use a connection that is not a socket. */
