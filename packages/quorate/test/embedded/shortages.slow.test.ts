@@ -115,7 +115,7 @@ describe.runIf(process.platform === "linux")("with a full thread pool", () => {
   });
 });
 
-test.runIf(process.platform === "linux")("under an address space limit, checksums reserve no address space", async () => {
+test.runIf(process.platform === "linux")("under an address space limit, a store reserves less than 8 GiB", async () => {
   const program = `
     const store = await open();
     await write(store, 1);

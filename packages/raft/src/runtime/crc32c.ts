@@ -26,27 +26,16 @@ function buildTables(): Int32Array {
   return tables;
 }
 
-/**
- * Returns a few KiB that, from a zero register, leave the same CRC register as `input` does from `register`. The input has at least
- * four bytes, and the result is valid until the next call.
- */
-export type Crc32cFolder = (input: Uint8Array, register: number) => DataView;
+/** The signature of `zlib.crc32c`. The seed and the result are unsigned. */
+export type NativeCrc32c = (input: Uint8Array, seed: number) => number;
 
-/** The input size from which folding pays off. It exceeds the size of a folded input. */
-const FOLD_BYTES = 8192;
-let createFolder: (() => Crc32cFolder | null) | null = null;
-/** Undefined until the first large input, so that a process without any does not pay for it. */
-let folder: Crc32cFolder | null | undefined;
+/** The input size from which a native call pays off. */
+const NATIVE_BYTES = 512;
+let native: NativeCrc32c | undefined;
 
 /** Offers a faster way to process large inputs. It applies to the whole process, which is safe because no result changes. */
-export function accelerateCrc32c(create: () => Crc32cFolder | null): void {
-  createFolder = create;
-}
-
-function foldedCrc32c(view: DataView, start: number, end: number, seed: number): number | null {
-  if (folder === undefined) folder = createFolder?.();
-  const folded = folder?.(new Uint8Array(view.buffer, view.byteOffset + start, end - start), ~seed);
-  return folded === undefined ? null : crc32cOfView(folded, 0, folded.byteLength, ~0);
+export function accelerateCrc32c(implementation: NativeCrc32c | undefined): void {
+  native = implementation;
 }
 
 // The code below is inlined by hand. Until V8 has optimized it, as in a new or idle process, helper calls for each byte would
@@ -71,8 +60,8 @@ export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length, seed = 
  */
 export function crc32cOfView(view: DataView, start: number, end: number, seed = 0): number {
   // A range that exceeds the view must throw below, instead of reading the rest of the buffer.
-  const folded = end - start >= FOLD_BYTES && start >= 0 && end <= view.byteLength ? foldedCrc32c(view, start, end, seed) : null;
-  if (folded !== null) return folded;
+  if (end - start >= NATIVE_BYTES && native !== undefined && start >= 0 && end <= view.byteLength)
+    return native(new Uint8Array(view.buffer, view.byteOffset + start, end - start), seed >>> 0) | 0;
   const t = TABLES;
   let crc = ~seed;
   let at = start;

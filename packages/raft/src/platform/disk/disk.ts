@@ -17,7 +17,7 @@ import {
   type DiskFile,
   type DiskResult,
 } from "../../runtime/ports.js";
-import { createSimdFolder } from "../crc32c-simd.js";
+import { nativeCrc32c } from "../native-crc32c.js";
 import { hasFreeDescriptors, lacksDescriptors } from "../process/descriptors.js";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.js";
 import { canBypassPool, type Done, fileCalls, realTimers } from "./file-calls.js";
@@ -202,7 +202,7 @@ const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 
 export function createDisk(directory: string): Disk {
   // Every node and offline tool creates a disk before it computes a checksum.
-  accelerateCrc32c(createSimdFolder);
+  accelerateCrc32c(nativeCrc32c);
   // Absolute, because the process may change its working directory.
   const location = absolutePath(directory);
   let lock: DirectoryLock | null = null;

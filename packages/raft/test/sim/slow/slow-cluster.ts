@@ -1,6 +1,6 @@
 /** Complete nodes with default timeouts, on slow links and disks. It measures what callers see, and what crosses the network. */
 import { defineMachine } from "../../../src/index.js";
-import { createSimdFolder } from "../../../src/platform/crc32c-simd.js";
+import { nativeCrc32c } from "../../../src/platform/native-crc32c.js";
 import { checkNodeOptions } from "../../../src/runtime/api/options.js";
 import { accelerateCrc32c } from "../../../src/runtime/crc32c.js";
 import { submitProposal, submitRead } from "../../../src/runtime/group/requests.js";
@@ -13,7 +13,7 @@ import type { LinkCapacity } from "../../../src/sim/ports/virtual-links.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
 import { type VirtualProcess, VirtualWorld } from "../../runtime/virtual-world.js";
 
-accelerateCrc32c(createSimdFolder);
+accelerateCrc32c(nativeCrc32c);
 
 const WEATHER = { ...FAIR_WEATHER, delayHigh: 500, maxQueueBytes: 64 * 1024 * 1024 };
 
