@@ -42,5 +42,5 @@ export function fromHexadecimal(digits: string): Uint8Array {
 
 /** Bytes as hexadecimal digits. */
 export function hexadecimal(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return bytes.toHex();
 }

@@ -80,7 +80,7 @@ export class Member {
     if (role === "leader") return group.options.address;
     if (leaderId === null || group.clock.now() - (leaderHeardAt ?? 0) > LEADER_TIMEOUTS * this.#electionMicros) return null;
     // The address in this node's log may be outdated, so prefer one that has worked.
-    const probed = [...neighbors.reports.values()].find((report) => idOf(report) === leaderId);
+    const probed = neighbors.reports.values().find((report) => idOf(report) === leaderId);
     return group.hostProcess.peers.reachedAt(leaderId) ?? probed?.address ?? (group.leader()?.address || null);
   }
 
@@ -266,7 +266,7 @@ export class Member {
   get needsRecovery(): boolean {
     const { neighbors, running } = this.#parts;
     const isNew = (report: Report): boolean => !running.raft.configuration.members.some((member) => member.id === idOf(report));
-    return this.#discoveryLacksQuorum && [...neighbors.reports.values()].some(isNew);
+    return this.#discoveryLacksQuorum && neighbors.reports.values().some(isNew);
   }
 
   /** Whether every discovered replica has responded, and they include no quorum of the voters. Waiting does not help then. */

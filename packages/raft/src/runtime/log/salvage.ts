@@ -47,7 +47,7 @@ export function salvageBatch(bytes: Uint8Array, position: number, expected: Expe
     first?.payload != null && first.at === position && first.header.type === RecordType.batchStart
       ? readable(first.payload, readStart)
       : null;
-  const last = [...records.values()].find(({ header }) => header.type === RecordType.batchEnd) ?? null;
+  const last = records.values().find(({ header }) => header.type === RecordType.batchEnd) ?? null;
   const end = last?.payload == null ? null : readable(last.payload, readEnd);
   const names = end?.names ?? null;
   const count = start?.count ?? names?.length;

@@ -36,7 +36,7 @@ function* isUnused(disk: Disk, { boot, joined }: Identity): Task<boolean> {
     // Every start begins a segment, whose header summarizes the earlier ones.
     const { segment } = yield* readHead(disk, newest);
     if (segment === null || newest.id < boot) return false;
-    if (![...segment.header.groups.values()].every(({ hardState, last }) => isBlank(hardState) && last.index === 0)) return false;
+    if (!segment.header.groups.values().every(({ hardState, last }) => isBlank(hardState) && last.index === 0)) return false;
     return [...new LogReader().read(segment, yield* readWhole(disk, newest.path), null)].length === 0;
   } catch {
     return false;

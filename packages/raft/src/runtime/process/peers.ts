@@ -176,7 +176,7 @@ export class Peers {
     };
     const add = ({ name, address }: PeerAddress): void => {
       const known = list.get(address);
-      const isElsewhere = name !== ownName && [...list.values()].some((peer) => peer.name === name && peer.address !== address);
+      const isElsewhere = name !== ownName && list.values().some((peer) => peer.name === name && peer.address !== address);
       if ((known === undefined || known.name === name) && !isElsewhere) list.set(address, { name, address });
       else addAddress(address);
     };
@@ -333,7 +333,7 @@ export class Peers {
     if (channel === "bulk") return member;
     link.lost = member;
     // The member may be reachable at the address that it announced.
-    const announced = [...this.#callers.values()].find(({ id }) => id === member)?.address;
+    const announced = this.#callers.values().find(({ id }) => id === member)?.address;
     if (announced !== undefined && !this.#wanted.has(keyOf({ id: member, address: announced }))) this.renewSoon();
     return member;
   }

@@ -188,7 +188,7 @@ function withReport(mismatch: Mismatch, member: MemberId, checksum: number): Mis
 function divergenceOf({ index, reports }: Mismatch): Divergence {
   const sides = new Map<number, string[]>();
   for (const { member, checksum } of reports.toSorted((a, b) => (a.member < b.member ? -1 : 1)))
-    sides.set(checksum, [...(sides.get(checksum) ?? []), memberName(member)]);
+    sides.getOrInsert(checksum, []).push(memberName(member));
   return { index, sides: [...sides.values()].sort((a, b) => b.length - a.length) };
 }
 

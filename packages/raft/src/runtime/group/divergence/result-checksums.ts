@@ -77,7 +77,7 @@ export class ResultChecksums {
   runAfter(index: Index): ResultRun | null {
     if (index >= this.last) return null;
     const next = blockStart(index + 1);
-    const start = this.#blocks.has(next) ? next : [...this.#blocks.keys()].find((each) => each > next);
+    const start = this.#blocks.has(next) ? next : this.#blocks.keys().find((each) => each > next);
     const block = start === undefined ? undefined : this.#blocks.get(start);
     if (start === undefined || block === undefined) return null;
     const first = Math.max(start, index + 1);

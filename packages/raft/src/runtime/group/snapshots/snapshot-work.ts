@@ -97,7 +97,7 @@ export class SnapshotWork implements Snapshotter {
       bytes: runner.bytesSinceSnapshot,
       writing: this.#writer,
       isSyncing: this.#isSyncing,
-      isSending: isOnDisk && [...raft.progress.values()].some(({ state }) => state === "snapshot"),
+      isSending: isOnDisk && raft.progress.values().some(({ state }) => state === "snapshot"),
       sinceFailure: this.#failedAt === null ? Number.POSITIVE_INFINITY : group.clock.now() - this.#failedAt,
     };
   }

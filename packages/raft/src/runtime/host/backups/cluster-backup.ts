@@ -177,7 +177,7 @@ export class BackupRun {
     this.#replicas = new Map();
     for (const [host, reports] of survey)
       for (const report of reports)
-        this.#replicas.set(report.group, [...(this.#replicas.get(report.group) ?? []), [host, report]]);
+        this.#replicas.getOrInsert(report.group, []).push([host, report]);
     for (const replicas of this.#replicas.values())
       replicas.sort(([, a], [, b]) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
   }

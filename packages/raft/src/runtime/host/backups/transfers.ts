@@ -173,7 +173,7 @@ export class Transfers {
   #send(to: MemberId, note: TransferNote): void {
     const root = this.#root;
     if (to === ownIdOf(root)) return root.clock.setImmediate(() => this.received(to, note));
-    this.#unsent.set(to, [...(this.#unsent.get(to) ?? []), encodeNote(0, note)]);
+    this.#unsent.getOrInsert(to, []).push(encodeNote(0, note));
     this.#sendWaiting(to);
   }
 

@@ -64,6 +64,6 @@ function byGroup(survey: Survey): ReadonlyMap<number, ReadonlyMap<MemberId, Grou
   const groups = new Map<number, Map<MemberId, GroupReport>>();
   for (const [host, reports] of survey)
     for (const report of reports)
-      groups.set(report.group, (groups.get(report.group) ?? new Map<MemberId, GroupReport>()).set(host, report));
+      groups.getOrInsertComputed(report.group, () => new Map()).set(host, report);
   return groups;
 }

@@ -93,7 +93,7 @@ export class GroupCensus {
 
   #recordVoters(group: Group, { voters, votersOutgoing }: Configuration): void {
     for (const [id, groups] of this.byVoter) if (groups.delete(group) && groups.size === 0) this.byVoter.delete(id);
-    for (const id of [...voters, ...votersOutgoing]) this.byVoter.set(id, (this.byVoter.get(id) ?? new Set<Group>()).add(group));
+    for (const id of [...voters, ...votersOutgoing]) this.byVoter.getOrInsertComputed(id, () => new Set()).add(group);
   }
 }
 

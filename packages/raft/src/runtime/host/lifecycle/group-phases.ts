@@ -105,7 +105,7 @@ export class GroupPhases {
     this.#indexes.get(is)?.delete(group);
     if (next.is === "absent") return void this.#phases.delete(group);
     this.#phases.set(group, next);
-    if (next.is !== "open") this.#indexes.set(next.is, (this.#indexes.get(next.is) ?? new Set<number>()).add(group));
+    if (next.is !== "open") this.#indexes.getOrInsertComputed(next.is, () => new Set()).add(group);
   }
 
   /** Why the last attempt to start a group has failed. Null if there was none, or the group has started. */

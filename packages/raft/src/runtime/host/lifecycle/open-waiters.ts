@@ -57,7 +57,7 @@ export class OpenWaiters<Machine extends StateMachine> {
     if (isClosed()) return settleNow(settle, errorOf(CLOSED, outcome));
     if (isRemoved(root, group)) return settleNow(settle, errorOf(REMOVED, outcome));
     const waiter = { group, outcome, settle, timeout: this.#timers.create() };
-    this.#byGroup.set(group, (this.#byGroup.get(group) ?? new Set<Waiter<Machine>>()).add(waiter));
+    this.#byGroup.getOrInsertComputed(group, () => new Set()).add(waiter);
     const hosted = opened(group);
     if (hosted !== null) {
       this.#settle(waiter, resultOf(hosted));

@@ -127,7 +127,7 @@ export class LocalReplicas {
   #begin(serving: Serving, now: Micros): void {
     const { group, operation, message, seen, expiresAt } = serving;
     const node = this.#replicaFor(serving);
-    if (node === "opening") return void this.#early.set(group, (this.#early.get(group) ?? new Set()).add(serving));
+    if (node === "opening") return void this.#early.getOrInsertComputed(group, () => new Set()).add(serving);
     this.#forgetEarly(serving);
     if (node instanceof RaftError) return this.#finish(serving, node, null);
     invariant(serving.node === null, "a routed request reaches one replica, once", node.name ?? "");
