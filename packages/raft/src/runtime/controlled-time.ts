@@ -53,7 +53,8 @@ export function controlTime(clock: WallClock): Restore[] {
 /** A replacement for the global `Date`. It is a proxy rather than a subclass, so that its instances have the real prototype. */
 export function dateStandIn(clock: WallClock): DateConstructor {
   return new Proxy(Date, {
-    construct: (real, args, target) => Reflect.construct(real, args.length === 0 ? [clock() ?? real.now()] : args, target) as object,
+    construct: (real, args, target) =>
+      Reflect.construct(real, args.length === 0 ? [clock() ?? real.now()] : args, target) as object,
     apply: (real) => new real(clock() ?? real.now()).toString(),
   });
 }

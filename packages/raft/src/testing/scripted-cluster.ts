@@ -1,9 +1,10 @@
 /** What the clusters that a unit test scripts have in common: their processes, their partitions, and the waits of a test. */
-import { emitWarning } from "../platform/log/process-warning.js";
+
 import { hasQuorum } from "../core/membership/quorum.js";
 import type { Raft } from "../core/raft.js";
 import { checkStartTime, MAX_TIME } from "../machine/testing/clock.js";
 import { checkInteger } from "../machine/versioned/options.js";
+import { emitWarning } from "../platform/log/process-warning.js";
 import { detached, emptyContextReady } from "../platform/process/async-context.js";
 import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.js";
 import { readOption, SWITCH } from "../runtime/api/option-rules.js";

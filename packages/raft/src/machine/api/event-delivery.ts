@@ -2,9 +2,10 @@
  * Passes a versioned machine's events to their handlers while this node leads. An event leaves the replicated state only after its
  * handler has succeeded, so a crash at any point makes the next leader deliver it again.
  */
-import { emitWarning } from "../../platform/log/process-warning.js";
+
 import { setMaxListeners } from "node:events";
 import { isRecord } from "../../core/option-names.js";
+import { emitWarning } from "../../platform/log/process-warning.js";
 import { detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { pendingMigration } from "../../runtime/api/executor.js";

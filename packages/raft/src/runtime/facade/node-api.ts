@@ -6,7 +6,6 @@
  * turn. Any other call is detached from its caller here.
  */
 
-import { submitWaitingQuery } from "../group/waiting-reads.js";
 import { RaftError } from "../api/errors.js";
 import { executorOf } from "../api/executor.js";
 import { invalid, shown } from "../api/given-options.js";
@@ -45,6 +44,7 @@ import { type ClientSession, openClientSession } from "../group/sessions/client-
 import { relayCommand } from "../group/sessions/relay.js";
 import { metricsOf } from "../group/status/metrics.js";
 import { probeReadiness } from "../group/status/readiness.js";
+import { submitWaitingQuery } from "../group/waiting-reads.js";
 import { GROUP } from "../log/group-log.js";
 import { type AsyncScope, contextsOf } from "../ports.js";
 import { membershipApi } from "./membership-api.js";

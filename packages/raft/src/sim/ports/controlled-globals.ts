@@ -3,7 +3,16 @@
  * read from them. Outside `within`, every replacement calls the original.
  */
 // biome-ignore-all lint/style/noRestrictedGlobals: this file replaces them
-import { builtin, controlTime, dateStandIn, type Restore, redefine, restoring, syncNamedImports, wrap } from "../../runtime/controlled-time.js";
+import {
+  builtin,
+  controlTime,
+  dateStandIn,
+  type Restore,
+  redefine,
+  restoring,
+  syncNamedImports,
+  wrap,
+} from "../../runtime/controlled-time.js";
 import type { SeededRandom } from "./random.js";
 
 /** What the code of one simulated process sees. */

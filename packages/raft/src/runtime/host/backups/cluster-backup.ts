@@ -176,8 +176,7 @@ export class BackupRun {
     this.#hasAllReports = hostsOf(root).every((id) => survey.has(id) || isHostDown(root, id));
     this.#replicas = new Map();
     for (const [host, reports] of survey)
-      for (const report of reports)
-        this.#replicas.getOrInsert(report.group, []).push([host, report]);
+      for (const report of reports) this.#replicas.getOrInsert(report.group, []).push([host, report]);
     for (const replicas of this.#replicas.values())
       replicas.sort(([, a], [, b]) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
   }

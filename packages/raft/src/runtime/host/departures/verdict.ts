@@ -63,7 +63,6 @@ function membersIn({ voters, votersOutgoing }: GroupReport): readonly MemberId[]
 function byGroup(survey: Survey): ReadonlyMap<number, ReadonlyMap<MemberId, GroupReport>> {
   const groups = new Map<number, Map<MemberId, GroupReport>>();
   for (const [host, reports] of survey)
-    for (const report of reports)
-      groups.getOrInsertComputed(report.group, () => new Map()).set(host, report);
+    for (const report of reports) groups.getOrInsertComputed(report.group, () => new Map()).set(host, report);
   return groups;
 }
