@@ -1,7 +1,7 @@
 /**
  * Redirects the global sources of wall-clock time, for test machines, test clusters and the simulator. A running node never uses this.
  *
- * Every API is looked up at run time, because the simulator also runs in browsers, and on runtimes that lack some of them.
+ * Newer APIs are looked up at run time, because the simulator also runs in browsers, and on runtimes that lack some of them.
  */
 // biome-ignore-all lint/style/noRestrictedGlobals: this file replaces them
 
@@ -16,6 +16,7 @@ interface Platform {
   readonly process?: { readonly getBuiltinModule?: (name: string) => object };
 }
 
+const FORMATS = Intl.DateTimeFormat.prototype;
 /** `Symbol.for` lets all copies of the package share one wrapper. Jest loads a copy for each test file. */
 const UUID_CLOCK = Symbol.for("quorate.uuidClock");
 
@@ -36,7 +37,6 @@ export function controlTime(clock: WallClock): Restore[] {
     function (date) {
       return format.call(this, date === undefined ? (clock() ?? undefined) : date);
     };
-  const formats = Intl.DateTimeFormat.prototype;
   return [
     redirect(Date, "now", (ms) => ms),
     redirect(Temporal?.Now, "instant", instant),
@@ -44,8 +44,8 @@ export function controlTime(clock: WallClock): Restore[] {
     redirect(Temporal?.Now, "plainDateTimeISO", (ms, zone) => zoned(ms, zone).toPlainDateTime()),
     redirect(Temporal?.Now, "plainDateISO", (ms, zone) => zoned(ms, zone).toPlainDate()),
     redirect(Temporal?.Now, "plainTimeISO", (ms, zone) => zoned(ms, zone).toPlainTime()),
-    wrap(formats, "formatToParts", defaultingToNow),
-    wrapGetter(formats, "format", defaultingToNow),
+    wrap(FORMATS, "formatToParts", defaultingToNow),
+    wrapGetter(FORMATS, "format", defaultingToNow),
     controlUuids(clock),
   ];
 }
@@ -100,9 +100,9 @@ export function wrap(owner: object | undefined, name: string, replacement: (orig
 
 /** Like `wrap`, for a getter that returns a bound method. */
 function wrapGetter(owner: object, name: string, replacement: (original: Method) => Method): Restore {
-  const original = Object.getOwnPropertyDescriptor(owner, name) as { readonly get?: Method };
-  const { get } = original;
-  if (get === undefined) return wrap(owner, name, replacement);
+  const { get }: { readonly get?: Method } = Object.getOwnPropertyDescriptor(owner, name) ?? {};
+  // Fake timers replace the class with one that has no such getter.
+  if (get === undefined) return () => undefined;
   return redefine(owner, name, {
     get(this: object) {
       return replacement(get.call(this) as Method);
