@@ -4,7 +4,7 @@
  *
  * Earlier requests get the bandwidth first. But a stream carries only one flow-control window per round trip, and proxies grant as
  * little as 64 KiB, so requests that exceed the window are uploaded concurrently. A server cannot act on a request without its last
- * byte, and ordered requests send that byte in call order.
+ * byte, and ordered requests send that byte in call order. Bun may still reorder streams that wait for the connection's window.
  */
 import type { ClientHttp2Stream } from "node:http2";
 import { setImmediate } from "node:timers";
@@ -16,6 +16,8 @@ const SHARE = 1 / 4;
 const MIN_BUDGET = 256 * 1024;
 /** How far uploads may run ahead of the oldest one. The server has to buffer them until that one ends. */
 const MAX_AHEAD_BYTES = 16 * 1024 * 1024;
+
+const framesOf = (bytes: number): number => Math.ceil(bytes / SMALL_BYTES);
 
 interface Upload {
   readonly bytes: number;
@@ -64,6 +66,8 @@ export class Uploads {
     this.#acceptedBytes = 0;
     this.#hasServerRead = false;
     this.#ticks += 1;
+    // Deno emits no event if the server resets a blocked upload without an error code, so nothing else would start the next.
+    this.#schedule();
     return hasServerRead;
   }
 
@@ -89,18 +93,20 @@ export class Uploads {
   #write(): void {
     let available = this.#budget();
     let bytesAhead = 0;
-    /** Whether the ordered requests so far are sure to end before one that is written now. */
-    let mayEnd = true;
+    /** Within how many frames the ordered requests so far will have ended. Infinite if that is unknown. */
+    let framesAhead = 0;
     for (const [stream, upload] of this.#queue) {
       if (stream.destroyed || stream.closed) continue;
       const fitsWindow = upload.bytes <= this.windowBytes;
       if (upload.pendingBytes === 0) {
         const { length } = upload.rest;
         const maxBytes = Math.max(Math.min(available, this.windowBytes), SMALL_BYTES);
-        if (!upload.isOrdered || mayEnd) this.#writeChunk(stream, upload, maxBytes);
+        // Bun interleaves the frames of concurrent streams, so a shorter request would end before the one ahead of it.
+        if (!upload.isOrdered || framesOf(length) >= framesAhead) this.#writeChunk(stream, upload, maxBytes);
         else if (!fitsWindow && length > 1) this.#writeChunk(stream, upload, Math.min(maxBytes, length - 1));
       }
-      if (upload.isOrdered) mayEnd = fitsWindow && upload.rest.length === 0;
+      if (upload.isOrdered)
+        framesAhead = fitsWindow && upload.rest.length === 0 ? framesOf(upload.pendingBytes) : Number.POSITIVE_INFINITY;
       available -= upload.pendingBytes;
       bytesAhead += Math.max(upload.bytes, SMALL_BYTES);
       if (available <= 0 || bytesAhead >= MAX_AHEAD_BYTES) return;
