@@ -232,8 +232,8 @@ export const READS: readonly Mutant[] = [
     {
       id: "OF32",
       title: "a second restore of a backup reuses the revisions of the first",
-      find: "Math.max(0, now - from)",
-      replace: "0",
+      find: "const to = Date.now() * 1000;",
+      replace: "const to = from + 1e9;",
     },
   ]),
 ];

@@ -310,7 +310,7 @@ export const SECURITY: readonly Mutant[] = [
     {
       id: "PU07",
       title: "a purge does not wait for a lagging replica",
-      find: "if (isRequested && !(yield* catchUp(node)))",
+      find: "if (catchesUp && !(yield* catchUp(node)))",
       replace: "if (false)",
     },
   ]),
