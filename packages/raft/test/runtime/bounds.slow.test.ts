@@ -2,17 +2,17 @@
 import { expect, test } from "vitest";
 import type { AppendEntries, Entry } from "../../src/core/index.js";
 import type { Raft } from "../../src/core/raft.js";
-import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import type { StateMachine } from "../../src/runtime/api/state-machine.js";
 import { MachineRunner } from "../../src/runtime/group/machine/machine-runner.js";
 import { submitProposal, submitRead } from "../../src/runtime/group/requests.js";
 import { compactionPoint, compactionPointForFollowers } from "../../src/runtime/group/snapshots/follower-retention.js";
-import { NodeHost, type RaftError } from "../../src/runtime/index.js";
-import { Scheduler, SeededRandom, VirtualClock, VirtualDisk } from "../../src/sim/index.js";
+import type { NodeHost, RaftError } from "../../src/runtime/index.js";
+import { Scheduler, SeededRandom, VirtualDisk } from "../../src/sim/index.js";
 import { VirtualNetwork } from "../../src/sim/ports/virtual-network.js";
 import { Registers } from "../../src/sim/workloads/registers.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeHarness } from "./node-harness.js";
+import { type StartedHost, startHost } from "./start-host.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
 const counted = (raft: Raft) => ({
@@ -143,10 +143,8 @@ test("logs and disks stay bounded while a follower is down for an hour, and the 
   };
   const virtualDisks = new Map(names.map((name) => [name, new VirtualDisk({ scheduler, random, location: `/${name}` })]));
   let lives = 0;
-  const start = (name: string): { readonly host: NodeHost<Registers>; readonly clock: VirtualClock } => {
-    const clock = new VirtualClock(scheduler);
-    const virtualDisk = virtualDisks.get(name);
-    if (virtualDisk === undefined) throw new Error(name);
+  const start = (name: string): StartedHost<Registers> => {
+    const disk = virtualDisks.get(name) ?? expect.fail(name);
     lives += 1;
     const options = {
       id: name,
@@ -157,18 +155,7 @@ test("logs and disks stay bounded while a follower is down for an hour, and the 
       electionTimeoutMs: 2000,
       ...limits,
     };
-    const host = new NodeHost<Registers>(
-      checkNodeOptions(options),
-      {
-        clock,
-        random: new SeededRandom(5, lives),
-        disk: virtualDisk.mount((body) => clock.asNode(body)),
-        transport: network.attach(`${name}:1`, clock),
-      },
-      options.stateMachine,
-    );
-    host.open((error) => expect(error).toBeNull());
-    return { host, clock };
+    return startHost({ scheduler, network, random: new SeededRandom(5, lives), disk, address: `${name}:1` }, options);
   };
   const nodes = new Map(names.map((name) => [name, start(name)]));
   const leader = (): NodeHost<Registers> | null =>

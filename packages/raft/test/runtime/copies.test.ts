@@ -1,10 +1,9 @@
 /** A static cluster must tell a member that has moved from a process that runs on a copy of its data directory. */
 import { expect, test } from "vitest";
-import { checkNodeOptions } from "../../src/runtime/api/options.js";
-import { type Founder, NodeHost } from "../../src/runtime/index.js";
+import type { Founder, NodeHost } from "../../src/runtime/index.js";
 import { SeededRandom } from "../../src/sim/ports/random.js";
-import { VirtualClock } from "../../src/sim/ports/virtual-clock.js";
 import { VirtualDisk } from "../../src/sim/ports/virtual-disk.js";
+import { startHost } from "./start-host.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 const NAMES = ["a", "b", "c"];
@@ -38,25 +37,9 @@ class World {
     const random = new SeededRandom(7, name.charCodeAt(0));
     const disk = new VirtualDisk({ scheduler, random, location: `/${name}2` });
     disk.copyFrom(this.nodes.node(name).virtualDisk);
-    const clock = new VirtualClock(scheduler);
-    const stateMachine = () => new Tally();
-    const options = checkNodeOptions({ id: name, cluster, directory: name, stateMachine, segmentBytes: 65_536 });
-    const transport = network.attach(`${name}2:7000`, clock);
-    const host = new NodeHost(
-      options,
-      { clock, random, disk: disk.mount((body) => clock.asNode(body)), transport },
-      stateMachine,
-    );
-    host.open(() => undefined);
+    const options = { id: name, cluster, directory: name, stateMachine: () => new Tally(), segmentBytes: 65_536 };
+    const { host } = startHost({ scheduler, network, random, disk, address: `${name}2:7000` }, options, () => undefined);
     return { host, disk };
-  }
-
-  partition(one: readonly string[], other: readonly string[]): void {
-    for (const from of one)
-      for (const to of other) {
-        this.nodes.network.cut(`${from}:7000`, `${to}:7000`);
-        this.nodes.network.cut(`${to}:7000`, `${from}:7000`);
-      }
   }
 
   addressOf(name: string): string | undefined {
@@ -94,7 +77,7 @@ test("a member without a quorum does not mistake copies for the members that it 
   const world = new World();
   const [isolated, other] = world.followers;
   const copied = [world.leader, other];
-  world.partition([isolated, ...copied.map((name) => `${name}2`)], copied);
+  world.nodes.partition([isolated, ...copied.map((name) => `${name}2`)], copied);
   world.nodes.run(5000);
   const { host } = world.nodes.node(isolated);
   const { currentTerm, lastLogIndex } = host.status();
@@ -108,7 +91,7 @@ test("a quorum accepts a member's move from an unresponsive address, but only af
   const world = new World();
   const [mover] = world.followers;
   world.nodes.kill(mover);
-  world.partition([mover], [...NAMES, `${mover}2`]);
+  world.nodes.partition([mover], [...NAMES, `${mover}2`]);
   world.startElsewhere(mover, initialMembers([mover]));
   world.nodes.run(4500);
   expect(world.addressOf(mover)).toBe(`${mover}:7000`);
@@ -143,7 +126,7 @@ test("one of two voters can move from an unresponsive address", () => {
   const world = new World(["a", "b"]);
   const [mover] = world.followers;
   world.nodes.kill(mover);
-  world.partition([mover], [...NAMES, `${mover}2`]);
+  world.nodes.partition([mover], [...NAMES, `${mover}2`]);
   const { host } = world.startElsewhere(mover, initialMembers([mover]).slice(0, 2));
   world.nodes.until("a leader", () => host.leader() !== null);
   expect(host.failure).toBeNull();
@@ -152,7 +135,7 @@ test("one of two voters can move from an unresponsive address", () => {
 test("all members can move although their old addresses are unresponsive", () => {
   const world = new World();
   for (const name of NAMES) world.nodes.kill(name);
-  world.partition(NAMES, ["a2", "b2", "c2"]);
+  world.nodes.partition(NAMES, ["a2", "b2", "c2"]);
   const moved = NAMES.map((name) => world.startElsewhere(name, initialMembers(NAMES)).host);
   world.nodes.run(8000);
   for (const host of moved) expect(host.status().members).toMatchObject(initialMembers(NAMES));

@@ -1,20 +1,19 @@
 /** Every request to a node settles, whatever state the node is in. */
 import { expect, test } from "vitest";
-import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import type { CommittedEntry } from "../../src/runtime/api/state-machine.js";
 import { createNodeApi } from "../../src/runtime/facade/node-api.js";
 import { submitProposal, submitRead } from "../../src/runtime/group/requests.js";
-import { NodeHost, type RaftError } from "../../src/runtime/index.js";
-import { Scheduler, SeededRandom, VirtualClock, VirtualDisk } from "../../src/sim/index.js";
+import type { NodeHost, RaftError } from "../../src/runtime/index.js";
+import { Scheduler, SeededRandom, VirtualDisk } from "../../src/sim/index.js";
 import { VirtualNetwork } from "../../src/sim/ports/virtual-network.js";
 import { Registers } from "../../src/sim/workloads/registers.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { ListMachine, NodeHarness } from "./node-harness.js";
+import { startHost } from "./start-host.js";
 
 /** A node that waits for another initial member, which never starts. */
 function memberWithoutPeers(): { readonly host: NodeHost<Registers>; readonly scheduler: Scheduler } {
   const scheduler = new Scheduler();
-  const clock = new VirtualClock(scheduler);
   const random = new SeededRandom(1);
   const network = new VirtualNetwork({ scheduler, random });
   const options = {
@@ -26,14 +25,9 @@ function memberWithoutPeers(): { readonly host: NodeHost<Registers>; readonly sc
     directory: "a",
     stateMachine: () => new Registers(),
   };
-  const virtualDisk = new VirtualDisk({ scheduler, random, location: "/a" });
-  const host = new NodeHost<Registers>(
-    checkNodeOptions(options),
-    { clock, random, disk: virtualDisk.mount(), transport: network.attach("a:1", clock) },
-    options.stateMachine,
-  );
+  const disk = new VirtualDisk({ scheduler, random, location: "/a" });
   let opened = false;
-  host.open((error) => {
+  const { host } = startHost({ scheduler, network, random, disk, address: "a:1" }, options, (error) => {
     expect(error).toBeNull();
     opened = true;
   });

@@ -101,6 +101,16 @@ export class VirtualWorld<Process extends VirtualProcess = VirtualProcess> {
     this.at(name).virtualDisk.powerLoss(random);
   }
 
+  /** Blocks messages between two sets of processes, in both directions. Returns a function that heals the partition. */
+  partition(one: readonly string[], other: readonly string[]): () => void {
+    const heals = one
+      .map(addressOf)
+      .flatMap((from) => other.map(addressOf).flatMap((to) => [this.network.cut(from, to), this.network.cut(to, from)]));
+    return () => {
+      for (const heal of heals) heal();
+    };
+  }
+
   /** Stops a process's timers, and breaks its connections. */
   protected halt(name: string, clock: VirtualClock | undefined): void {
     clock?.kill();

@@ -1,11 +1,9 @@
 /** A self-managing cluster must tell a replica that has moved from one that runs on a copy of a data directory. */
 import { describe, expect, test } from "vitest";
-import { checkNodeOptions } from "../../../src/runtime/api/options.js";
-import { NodeHost } from "../../../src/runtime/index.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
-import { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import type { Pod } from "../../sim/deployment/fleet.js";
 import { NumberList } from "../../sim/deployment/number-list.js";
+import { startHost } from "../start-host.js";
 import { alarmsOf, expectReady, Replicas, reasonOf } from "./replicas.js";
 
 const addressesOf = (pods: readonly Pod[]) => pods.map(({ address }) => address);
@@ -273,24 +271,13 @@ test("a static member is converted to discovery although discovery lists the oth
   const pods = [1, 2, 3].map(() => fleet.create());
   const initialMembers = pods.map(({ address }, index) => ({ name: `n${index}`, address }));
   const stateMachine = () => new NumberList();
-  const [clock] = pods.map(({ disk, address }, index) => {
-    const clock = new VirtualClock(scheduler);
-    const options = checkNodeOptions({
-      id: `n${index}`,
-      cluster: initialMembers,
-      directory: "data",
-      stateMachine,
-      segmentBytes: 65_536,
-    });
-    const ports = { clock, random: new SeededRandom(5, index), disk: disk.mount((body) => clock.asNode(body)) };
-    new NodeHost(options, { ...ports, transport: fleet.network.attach(address, clock) }, stateMachine).open(() => undefined);
-    return clock;
+  const [first] = pods.map(({ disk, address }, index) => {
+    const options = { id: `n${index}`, cluster: initialMembers, directory: "data", stateMachine, segmentBytes: 65_536 };
+    return startHost({ scheduler, network: fleet.network, random: new SeededRandom(5, index), disk, address }, options);
   });
   replicas.wait(5);
   const converted = pods[0] ?? expect.fail();
-  clock?.kill();
-  fleet.network.crash(converted.address);
-  converted.disk.kill();
+  first?.kill();
   replicas.startWithAddress(converted);
   replicas.untilReady([converted]);
 });

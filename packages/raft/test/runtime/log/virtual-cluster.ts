@@ -3,7 +3,7 @@ import { submitProposal } from "../../../src/runtime/group/requests.js";
 import type { NodeEvent, RaftError } from "../../../src/runtime/index.js";
 import type { Disk, Transport } from "../../../src/runtime/ports.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
-import { commandOf, startNode, type VirtualNode } from "../../sim/crash-points/virtual-node.js";
+import { commandOf, type NodeSetup, startNode, type VirtualNode } from "../../sim/crash-points/virtual-node.js";
 import { VirtualWorld } from "../virtual-world.js";
 import { BytesDisk } from "./bytes-disk.js";
 
@@ -30,18 +30,13 @@ export class VirtualCluster extends VirtualWorld<never> {
   }
 
   /** A node that is not one of this cluster's names needs `initialMembers`, and possibly `join`. */
-  start(
-    name: string,
-    disk: Disk,
-    other: { readonly initialMembers?: readonly string[]; readonly join?: boolean } = {},
-  ): VirtualNode {
+  start(name: string, disk: Disk, overrides: Partial<NodeSetup> = {}): VirtualNode {
     this.#boots += 1;
     const events = this.events.get(name) ?? [];
     this.events.set(name, events);
     const node = startNode({
       name,
       initialMembers: this.names,
-      ...other,
       scheduler: this.scheduler,
       network: this.network,
       disk,
@@ -54,6 +49,7 @@ export class VirtualCluster extends VirtualWorld<never> {
           transport.start(handler);
         },
       }),
+      ...overrides,
     });
     this.nodes.set(name, node);
     return node;

@@ -11,16 +11,16 @@ import { memberName } from "../../../src/runtime/member-id.js";
 import type { Disk, Transport } from "../../../src/runtime/ports.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
-import { Scheduler } from "../../../src/sim/ports/scheduler.js";
-import { VirtualNetwork } from "../../../src/sim/ports/virtual-network.js";
+import { VirtualCluster } from "../../runtime/log/virtual-cluster.js";
 import { RecordingDisk } from "./recording-disk.js";
 import type { CrashCase } from "./run.js";
-import { addressOf, openNode, proposeTo, startNode, type VirtualNode } from "./virtual-node.js";
+import { openAlone, proposeTo, type VirtualNode } from "./virtual-node.js";
 
 const SECOND = 1_000_000;
 const MEMBERS = ["a", "b", "c"];
 /** The member whose disk is crashed. */
 const SUBJECT = "b";
+const OTHERS = MEMBERS.filter((name) => name !== SUBJECT);
 
 export interface ExpectedMember {
   readonly boot: number;
@@ -81,9 +81,7 @@ export function memberCase(options: MemberCaseOptions): MemberCase {
 
 /** Opens the node alone and lets it campaign for a while. */
 function recover(disk: Disk): MemberFound {
-  const scheduler = new Scheduler();
-  const network = new VirtualNetwork({ scheduler, random: new SeededRandom(1, 9) });
-  const node = openNode({ name: SUBJECT, initialMembers: MEMBERS, scheduler, network, disk, random: new SeededRandom(6, 10) });
+  const { node, scheduler } = openAlone({ name: SUBJECT, initialMembers: MEMBERS, disk, random: new SeededRandom(6, 10) });
   const { host } = node;
   const raft = host.running?.raft ?? null;
   const entries: Entry[] = [];
@@ -152,11 +150,9 @@ class ClusterHistory {
   /** The operations in the order of the log. */
   order: readonly number[] = [];
   readonly #options: MemberCaseOptions;
-  readonly #scheduler = new Scheduler();
   readonly #random: SeededRandom;
-  readonly #network: VirtualNetwork;
+  readonly #cluster: VirtualCluster;
   readonly #disks = new Map<string, RecordingDisk<never>>();
-  readonly #nodes = new Map<string, VirtualNode>();
   #expected = NOTHING;
   #operation = 0;
   #starts = 0;
@@ -164,15 +160,15 @@ class ClusterHistory {
   constructor(options: MemberCaseOptions) {
     this.#options = options;
     this.#random = new SeededRandom(options.seed, 1);
-    this.#network = new VirtualNetwork({ scheduler: this.#scheduler, random: new SeededRandom(options.seed, 3) });
+    this.#cluster = new VirtualCluster(MEMBERS, options.seed);
     const latency = new SeededRandom(options.seed, 2);
     const delay = (operation: string, path: string, complete: () => void): void => {
       const isSync = operation === "sync" || operation === "syncDirectory";
       const factor = path.startsWith("log/") ? (options.slowLog ?? 1) : 1;
-      this.#scheduler.schedule(isSync ? factor * latency.between(50, 1500) : latency.between(1, 60), complete);
+      this.#cluster.scheduler.schedule(isSync ? factor * latency.between(50, 1500) : latency.between(1, 60), complete);
     };
     this.recording = new RecordingDisk<ExpectedMember>(undefined, delay);
-    for (const name of MEMBERS) if (name !== SUBJECT) this.#disks.set(name, new RecordingDisk<never>(undefined, delay));
+    for (const name of OTHERS) this.#disks.set(name, new RecordingDisk<never>(undefined, delay));
   }
 
   run(): void {
@@ -185,7 +181,7 @@ class ClusterHistory {
       () => this.#leaveDown(true),
       () => this.#restart(SUBJECT),
       () => this.#leaveBehind(this.#random.chance(500)),
-      () => this.#restart(this.#random.pick(MEMBERS.filter((name) => name !== SUBJECT)) ?? "a"),
+      () => this.#restart(this.#random.pick(OTHERS) ?? "a"),
     ];
     for (let step = 0; step < kinds.length || this.recording.operations < this.#options.operations; step += 1) {
       this.#load(this.#random.between(2, 6));
@@ -193,7 +189,7 @@ class ClusterHistory {
       this.#untilLeader();
     }
     this.#load(3);
-    const longest = [...this.#nodes.values()].map((node) => node.host.running?.runner.machine.operations ?? []);
+    const longest = [...this.#cluster.nodes.keys()].map((name) => this.#cluster.operationsOf(name));
     this.order = longest.reduce((best, each) => (each.length > best.length ? each : best), []);
   }
 
@@ -207,7 +203,7 @@ class ClusterHistory {
   /** Runs the cluster and notes the entries of every log after each step, because an entry may soon be replaced. */
   #run(done: () => boolean, limit: number): boolean {
     const check = (): boolean => {
-      for (const [name, { host, failure }] of this.#nodes) {
+      for (const [name, { host, failure }] of this.#cluster.nodes) {
         if (failure !== null) throw new Error(`${name} has failed: ${failure}`);
         const raft = host.running?.raft;
         if (raft === undefined) continue;
@@ -218,31 +214,22 @@ class ClusterHistory {
       }
       return done();
     };
-    return this.#scheduler.runUntil(check, limit);
+    return this.#cluster.scheduler.runUntil(check, limit);
   }
 
   #pass(limit: number): void {
     this.#run(() => false, limit);
   }
 
-  #leader(among: readonly string[] = MEMBERS): string | null {
-    return (
-      among.find((name) => {
-        const raft = this.#nodes.get(name)?.host.running?.raft;
-        return raft?.role === "leader" && raft.commitIndex > 0 && raft.termAt(raft.commitIndex) === raft.currentTerm;
-      }) ?? null
-    );
-  }
-
   #untilLeader(among: readonly string[] = MEMBERS): string {
-    if (!this.#run(() => this.#leader(among) !== null, 20 * SECOND)) throw new Error("no leader within 20 s");
-    return this.#leader(among) ?? "";
+    if (!this.#run(() => this.#cluster.leader(among) !== null, 20 * SECOND)) throw new Error("no leader within 20 s");
+    return this.#cluster.leader(among) ?? "";
   }
 
   // ---- Faults ----
 
   #load(count: number, to: string = this.#untilLeader()): void {
-    const node = this.#nodes.get(to);
+    const node = this.#cluster.nodes.get(to);
     if (node === undefined) return;
     for (let left = count; left > 0; left -= 1) {
       this.#operation += 1;
@@ -252,22 +239,10 @@ class ClusterHistory {
     this.#pass(this.#random.below(20_000));
   }
 
-  /** Isolates a node in both directions. Returns a function that heals the partition. */
-  #cut(name: string): () => void {
-    const heals = MEMBERS.filter((other) => other !== name).flatMap((other) => [
-      this.#network.cut(addressOf(name), addressOf(other)),
-      this.#network.cut(addressOf(other), addressOf(name)),
-    ]);
-    return () => {
-      for (const heal of heals) heal();
-    };
-  }
-
   /** The member is cut off while the others compact the entries that it misses. Then it gets a snapshot. */
   #leaveBehind(isKilled: boolean): void {
-    const heal = this.#cut(SUBJECT);
-    const others = MEMBERS.filter((name) => name !== SUBJECT);
-    this.#load(14, this.#untilLeader(others));
+    const heal = this.#cluster.partition([SUBJECT], OTHERS);
+    this.#load(14, this.#untilLeader(OTHERS));
     heal();
     this.#takeOver(isKilled);
   }
@@ -277,12 +252,11 @@ class ClusterHistory {
    * term.
    */
   #leaveDown(isKilled: boolean): void {
-    const others = MEMBERS.filter((name) => name !== SUBJECT);
     this.#kill(SUBJECT);
-    const before = this.#untilLeader(others);
+    const before = this.#untilLeader(OTHERS);
     this.#kill(before);
     this.#start(before);
-    this.#load(14, this.#untilLeader(others));
+    this.#load(14, this.#untilLeader(OTHERS));
     this.#start(SUBJECT);
     this.#takeOver(isKilled);
   }
@@ -305,17 +279,16 @@ class ClusterHistory {
   #isolateAsLeader(): void {
     for (let attempt = 0; attempt < 6 && this.#untilLeader() !== SUBJECT; attempt += 1) this.#restart(this.#untilLeader());
     if (this.#untilLeader() !== SUBJECT) return;
-    const heal = this.#cut(SUBJECT);
+    const heal = this.#cluster.partition([SUBJECT], OTHERS);
     this.#load(this.#random.between(1, 4), SUBJECT);
-    const others = MEMBERS.filter((name) => name !== SUBJECT);
-    this.#load(this.#random.chance(600) ? 12 : 2, this.#untilLeader(others));
+    this.#load(this.#random.chance(600) ? 12 : 2, this.#untilLeader(OTHERS));
     heal();
     this.#caughtUp();
   }
 
   #caughtUp(): void {
     const equal = (): boolean => {
-      const applied = MEMBERS.map((name) => this.#nodes.get(name)?.host.running?.raft.lastApplied ?? 0);
+      const applied = MEMBERS.map((name) => this.#cluster.nodes.get(name)?.host.running?.raft.lastApplied ?? 0);
       return applied.every((index) => index === Math.max(...applied));
     };
     if (!this.#run(equal, 20 * SECOND)) throw new Error("the members do not converge within 20 s");
@@ -329,9 +302,7 @@ class ClusterHistory {
   }
 
   #kill(name: string): void {
-    this.#nodes.get(name)?.clock.kill();
-    this.#nodes.delete(name);
-    this.#network.crash(addressOf(name));
+    this.#cluster.kill(name);
     this.#mount(name);
   }
 
@@ -343,12 +314,7 @@ class ClusterHistory {
   #start(name: string): void {
     this.#starts += 1;
     const isSubject = name === SUBJECT;
-    const node: VirtualNode = startNode({
-      name,
-      initialMembers: MEMBERS,
-      scheduler: this.#scheduler,
-      network: this.#network,
-      disk: this.#mount(name),
+    const node: VirtualNode = this.#cluster.start(name, this.#mount(name), {
       random: new SeededRandom(this.#options.seed, 1000 + this.#starts),
       ...(isSubject
         ? {
@@ -357,7 +323,6 @@ class ClusterHistory {
           }
         : {}),
     });
-    this.#nodes.set(name, node);
     this.#run(() => node.opened !== null, 20 * SECOND);
     if (node.opened?.error != null) throw node.opened.error;
     if (isSubject) this.#expect({ boot: node.host.status().boot });

@@ -13,7 +13,7 @@ import { Scheduler } from "../../../src/sim/ports/scheduler.js";
 import { VirtualNetwork } from "../../../src/sim/ports/virtual-network.js";
 import { RecordingDisk } from "./recording-disk.js";
 import type { CrashCase } from "./run.js";
-import { commandOf, openNode, proposeTo, startNode, type VirtualNode } from "./virtual-node.js";
+import { commandOf, openAlone, proposeTo, startNode, type VirtualNode } from "./virtual-node.js";
 
 const SECOND = 1_000_000;
 const NAME = "a";
@@ -83,9 +83,7 @@ export function nodeCase(options: NodeCaseOptions): CrashCase<ExpectedNode, Node
 }
 
 function recover(disk: Disk): NodeFound {
-  const scheduler = new Scheduler();
-  const network = new VirtualNetwork({ scheduler, random: new SeededRandom(1, 9) });
-  const node = openNode({ name: NAME, initialMembers: [NAME], scheduler, network, disk, random: new SeededRandom(5, 10) });
+  const { node, scheduler } = openAlone({ name: NAME, initialMembers: [NAME], disk, random: new SeededRandom(5, 10) });
   const { host } = node;
   // In an unused directory, the core starts a moment after the node has opened.
   scheduler.runUntil(() => host.running !== null, SECOND);

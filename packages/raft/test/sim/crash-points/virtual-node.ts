@@ -7,10 +7,10 @@ import type { NodeEvent, RaftNodeOptions } from "../../../src/runtime/index.js";
 import { NodeHost } from "../../../src/runtime/index.js";
 import type { Disk, Transport } from "../../../src/runtime/ports.js";
 import { STORAGE_WARNINGS } from "../../../src/runtime/process/data-directory.js";
-import type { SeededRandom } from "../../../src/sim/ports/random.js";
-import type { Scheduler } from "../../../src/sim/ports/scheduler.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { Scheduler } from "../../../src/sim/ports/scheduler.js";
 import { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
-import type { VirtualNetwork } from "../../../src/sim/ports/virtual-network.js";
+import { VirtualNetwork } from "../../../src/sim/ports/virtual-network.js";
 import { encodeOperation, RecordMachine } from "./record-machine.js";
 
 const SECOND = 1_000_000;
@@ -73,10 +73,11 @@ export function startNode(setup: NodeSetup): VirtualNode {
   return node;
 }
 
-/** Opens a node. Throws if that fails. */
-export function openNode(setup: NodeSetup): VirtualNode {
-  const node = startNode(setup);
-  setup.scheduler.runUntil(() => node.opened !== null || node.failure !== null, 20 * SECOND);
+/** Opens a node on a network of its own. Throws if that fails. */
+export function openAlone(setup: Omit<NodeSetup, "scheduler" | "network">): { node: VirtualNode; scheduler: Scheduler } {
+  const scheduler = new Scheduler();
+  const node = startNode({ ...setup, scheduler, network: new VirtualNetwork({ scheduler, random: new SeededRandom(1, 9) }) });
+  scheduler.runUntil(() => node.opened !== null || node.failure !== null, 20 * SECOND);
   if (node.failure !== null) throw new Error(`it has failed: ${node.failure}`);
   if (node.opened === null) throw new Error("it does not open within 20 s");
   if (node.opened.error !== null) throw node.opened.error;
@@ -84,7 +85,7 @@ export function openNode(setup: NodeSetup): VirtualNode {
   const { segmentLeftBehind } = STORAGE_WARNINGS;
   const damage = node.host.status().warnings.filter((warning) => warning.endsWith(segmentLeftBehind) || warning === LOG_LOST);
   if (damage.length > 0) throw new Error(`a crash alone was reported as damage: ${damage.join("; ")}`);
-  return node;
+  return { node, scheduler };
 }
 
 /** The command of an operation. Its size depends on the number. */

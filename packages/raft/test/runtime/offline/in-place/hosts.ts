@@ -11,14 +11,12 @@ import { type ScannedDirectory, scanDirectory } from "../../../../src/runtime/of
 import type { Transport } from "../../../../src/runtime/ports.js";
 import { runTask, type Task } from "../../../../src/runtime/task.js";
 import { SeededRandom } from "../../../../src/sim/ports/random.js";
-import { Scheduler } from "../../../../src/sim/ports/scheduler.js";
 import { VirtualClock } from "../../../../src/sim/ports/virtual-clock.js";
-import { VirtualNetwork } from "../../../../src/sim/ports/virtual-network.js";
 import { runSync } from "../../../sim/crash-points/run-sync.js";
 import { appendCommand, NumberList } from "../../../sim/deployment/number-list.js";
+import { SECOND, VirtualWorld } from "../../virtual-world.js";
 import { MemoryTree, Process } from "./memory-tree.js";
 
-const SECOND = 1_000_000;
 export const PREVIOUS = "before-recovery";
 
 export interface Host {
@@ -48,8 +46,7 @@ export function* resultOf<T>(value: T): Task<T> {
 }
 
 export class Hosts {
-  readonly #scheduler = new Scheduler();
-  readonly #network: VirtualNetwork;
+  readonly #world: VirtualWorld;
   readonly #seed: number;
   #starts = 0;
   #writes = 0;
@@ -62,11 +59,11 @@ export class Hosts {
   /** Forms a cluster of three voters. */
   constructor(seed: number) {
     this.#seed = seed;
-    this.#network = new VirtualNetwork({ scheduler: this.#scheduler, random: new SeededRandom(seed, 3) });
+    this.#world = new VirtualWorld(seed);
     this.all = ["a", "b", "c"].map((name) => ({ address: `${name}:7000`, tree: this.emptyTree(), running: null }));
     for (const host of this.all) this.open(host);
     const isReady = (): boolean => this.all.every(({ running }) => running?.replica.status().ready === true);
-    if (!this.#scheduler.runUntil(isReady, 60 * SECOND)) throw new Error("the cluster did not form");
+    this.#world.until("the cluster forms", isReady, 60_000);
     this.#hasFormed = true;
   }
 
@@ -76,7 +73,7 @@ export class Hosts {
 
   /** The default is long enough for an election, and for a leader without a quorum to step down. */
   settle(seconds = 5): void {
-    this.#scheduler.runUntil(() => false, seconds * SECOND);
+    this.#world.run(seconds * 1000);
   }
 
   /** Cuts one host off from its peers, or with null heals the network. Clients and the operator still reach every host. */
@@ -84,11 +81,9 @@ export class Hosts {
     for (const heal of this.#partition?.heals ?? []) heal();
     this.#partition = null;
     if (host === null) return;
+    const { network } = this.#world;
     const pairs = this.all.filter((other) => other !== host).map((other) => [host.address, other.address] as const);
-    this.#partition = {
-      host,
-      heals: pairs.flatMap(([one, other]) => [this.#network.cut(one, other), this.#network.cut(other, one)]),
-    };
+    this.#partition = { host, heals: pairs.flatMap(([one, other]) => [network.cut(one, other), network.cut(other, one)]) };
   }
 
   reaches(one: Host, other: Host): boolean {
@@ -109,8 +104,8 @@ export class Hosts {
 
   /** The first half of `openReplica`. Returns undefined if the process dies. `delaySeconds` slows down one probe. */
   finish(host: Host, process: Process, delaySeconds = 0): RecoveryOutcome | undefined {
-    const clock = new VirtualClock(this.#scheduler);
-    const transport = this.#network.attach(host.address, clock);
+    const clock = new VirtualClock(this.#world.scheduler);
+    const transport = this.#world.network.attach(host.address, clock);
     const probe: NonNullable<Transport["probe"]> = (address, ...rest) => {
       if (address !== host.address || delaySeconds === 0) transport.probe?.(address, ...rest);
       else clock.setTimer(clock.now() + delaySeconds * SECOND, () => transport.probe?.(address, ...rest));
@@ -124,8 +119,7 @@ export class Hosts {
         outcome = result;
       },
     );
-    if (!this.#scheduler.runUntil(() => outcome !== undefined || !process.isAlive, 60 * SECOND))
-      throw new Error("the start hangs");
+    this.#world.until("the start ends", () => outcome !== undefined || !process.isAlive, 60_000);
     clock.kill();
     return outcome;
   }
@@ -133,14 +127,14 @@ export class Hosts {
   /** The second half of `openReplica`. Returns its error, or null. */
   open(host: Host): Error | null {
     this.#starts += 1;
-    const [process, clock] = [new Process(), new VirtualClock(this.#scheduler)];
+    const [process, clock] = [new Process(), new VirtualClock(this.#world.scheduler)];
     const ports: ReplicaPorts = {
       clock,
       random: new SeededRandom(this.#seed, 100 + this.#starts),
       disk: host.tree.mount(process),
       lookup: this.#lookup(clock),
       findOwnAddress: (_addresses, done) => clock.setImmediate(() => done(host.address)),
-      transportAt: (address) => this.#network.attach(address, clock),
+      transportAt: (address) => this.#world.network.attach(address, clock),
     };
     const failed = (error: Error): never => {
       throw error;
@@ -149,7 +143,7 @@ export class Hosts {
     host.running = { process, clock, replica };
     const results: (Error | null)[] = [];
     replica.open((error) => results.push(error));
-    this.#scheduler.runUntil(() => results.length > 0, SECOND);
+    this.#world.runUntil(() => results.length > 0, 1000);
     const [error = new Error("the replica did not open")] = results;
     if (error !== null) this.kill(host);
     return error;
@@ -159,7 +153,7 @@ export class Hosts {
     if (host.running === null) return;
     host.running.process.isAlive = false;
     host.running.clock.kill();
-    this.#network.crash(host.address);
+    this.#world.network.crash(host.address);
     host.running = null;
   }
 
@@ -178,7 +172,7 @@ export class Hosts {
     this.#writes += 1;
     const results: boolean[] = [];
     submitProposal(node, appendCommand(this.#writes), 2000, (error) => results.push(error === null));
-    this.#scheduler.runUntil(() => results.length > 0, 5 * SECOND);
+    this.#world.runUntil(() => results.length > 0, 5000);
     return results[0] === true ? this.#writes : null;
   }
 }
