@@ -136,7 +136,7 @@ async function checkPeerPort(starter: Child, way: string, place: Place, isIsolat
     const outcome = await ask(starter, { way, options: { ...member, ...options }, unset, probe });
     const starts = way === ETCD || allows === "everything" || (allows === "loopback" && !place.isPublic);
     const remedy =
-      unset === undefined ? "set (secret|QUORATE_SECRET) .* set (insecure|QUORATE_INSECURE_PEERS)" : "set it, or remove it";
+      unset === undefined ? "set (secret|QUORATE_SECRET) .* set (insecure|--insecure-peers)" : "set it, or remove it";
     if (starts) expect.soft(outcome, name).toBe(place.isPublic ? "open" : "loopback");
     else expect.soft(outcome, name).toMatch(new RegExp(`^invalidArgument: .*${remedy}`));
   }

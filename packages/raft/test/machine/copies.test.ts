@@ -3,7 +3,9 @@ import { deserialize, serialize } from "node:v8";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { defineMachine, type MachineCodec, plainCopy, Rejection } from "../../src/index.js";
 import { Draft } from "../../src/machine/drafts/draft.js";
-import { decodeEffects } from "../../src/machine/versioned/entries.js";
+import { defaultCodec } from "../../src/machine/values/codec.js";
+import { readBatch } from "../../src/machine/versioned/batch-entry.js";
+import { decodeEffects, encodeChanges } from "../../src/machine/versioned/entries.js";
 import { LocalLeader, replayed } from "./local.js";
 
 type Row = { id: number; text: string; tags?: string[] };
@@ -31,16 +33,15 @@ type Edit = (state: State) => unknown;
 const ordered = (value: unknown): string =>
   JSON.stringify(value, (_, each: unknown) => (each instanceof Map || each instanceof Set ? [...each] : each));
 
-function start(edits: readonly Edit[], options: { codec?: MachineCodec; entryFormat?: number; maxEntryBytes?: number } = {}) {
-  const { codec, entryFormat = 2, maxEntryBytes = 2 ** 21 } = options;
+function start(edits: readonly Edit[], options: { codec?: MachineCodec; maxEntryBytes?: number } = {}) {
+  const { codec, maxEntryBytes = 2 ** 21 } = options;
   const definition = defineMachine({
     version: 1,
     initial: initialState(),
     ...(codec === undefined ? {} : { codec }),
     commands: { edit: (state, index: number) => void edits[index]?.(state) },
   });
-  const members = () => [{ name: "a", code: { version: 1, allowed: 1, entryFormat } }];
-  const leader = new LocalLeader(definition, undefined, { maxEntryBytes, members }).settle();
+  const leader = new LocalLeader(definition, undefined, { maxEntryBytes }).settle();
   return { definition, leader, commands: edits.map((_, index) => definition.prepare("edit", index).command) };
 }
 
@@ -55,7 +56,9 @@ function logged(edits: readonly Edit[], options?: Parameters<typeof start>[1]): 
   }
   expect(ordered(leader.machine.state)).toBe(ordered(model));
   expect(ordered(replayed(definition, leader.log).state)).toBe(ordered(model));
-  return decodeEffects(leader.log.at(-1) as Uint8Array)?.changes.length ?? Number.NaN;
+  const { result, records } = decodeEffects(leader.log.at(-1) as Uint8Array) ?? expect.unreachable();
+  const { changes } = readBatch({ result, records: records ?? expect.unreachable() }).at(-1) ?? expect.unreachable();
+  return (changes instanceof Uint8Array ? changes : encodeChanges(defaultCodec, changes)).length;
 }
 
 const assign =
@@ -106,8 +109,8 @@ describe("a shallow copy", () => {
     expect(logged([edit])).toBeLessThan(200);
   });
 
-  test.each(IN_PLACE)("of %s needs no moves, and works with any codec", (_, edit) => {
-    expect(logged([edit], { entryFormat: 1, codec: { encode: serialize, decode: deserialize } })).toBeLessThan(200);
+  test.each(IN_PLACE)("of %s works with any codec", (_, edit) => {
+    expect(logged([edit], { codec: { encode: serialize, decode: deserialize } })).toBeLessThan(200);
   });
 
   test("of an element is not displaced by a similar new element", () => {
@@ -198,8 +201,7 @@ describe("looking for the element that a value is a copy of", () => {
       initial,
       commands: { edit: (state) => edit(state, (value) => new Proxy(value, { ownKeys })) },
     });
-    const members = () => [{ name: "a", code: { version: 1, allowed: 1, entryFormat: 2 } }];
-    const leader = new LocalLeader(definition, undefined, { members });
+    const leader = new LocalLeader(definition);
     leader.run([definition.prepare("edit").command]);
     expect(leader.warnings).toEqual([]);
     return count;
@@ -242,7 +244,7 @@ describe("a command that is too large", () => {
     [assign(({ table }) => ({ table: { first: row(0), ...table } })), /changes to state\.table take .* add new ones last$/],
     [assign(({ map }) => ({ map: new Map([[-1, row(0)], ...map]) })), /: state\.map takes .* add new ones last$/],
     [({ board }) => board.cards.push(...list(row)), /: split the work .* the changes to state\.board\.cards take 5\d{4} bytes$/],
-    [({ rows }) => rows.map((each) => Object.assign(each, { text: TEXT })), /the changes to state\.rows take/],
+    [({ rows }) => rows.map((each) => Object.assign(each, { text: `${each.id}${TEXT}` })), /the changes to state\.rows take/],
     [({ set }) => set.add(long), /the changes to state\.set take/],
     [({ table }) => Object.assign(table, { [long]: row(0) }), /: state\.table\.x{187}… takes/],
   ])("names the path that took the space: %#", async (edit, message) => {

@@ -255,7 +255,7 @@ describe("codecs", () => {
 
 test.each<[object, string]>([
   [{ version: undefined }, "defineMachine needs a version: add version: 1"],
-  [{ strict: false }, "strict is false: it must be true"],
+  [{ strict: true }, "strict"],
   [{ allowTermination: true }, "allowTermination"],
   [{ initial: 0 }, "initial is 0: it must be a plain object"],
   [{ initial: { at: new Point() } }, "initial.at is an instance of Point"],

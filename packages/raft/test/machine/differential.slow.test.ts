@@ -71,9 +71,7 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
       return seen;
     },
   };
-  // Some clusters have a member that cannot apply moves, or batch entries.
-  const code = { version: 9, allowed: 9, entryFormat: Math.min(3, 1 + random.below(5)) };
-  const context = { maxEntryBytes: 2 ** 24, members: () => [{ name: "a", code }] };
+  const context = { maxEntryBytes: 2 ** 24 };
   // The programs delete keys and report the text "undefined", which would look like a missing migration if `initial` had those keys.
   const definition = defineMachine({ version: 1, initial: {}, commands });
   const running = new LocalLeader(definition, undefined, context);

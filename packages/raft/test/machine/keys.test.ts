@@ -155,7 +155,7 @@ describe("the limits", () => {
       },
     });
     let now = 0;
-    const context = { mayUseBatches: () => true, now: () => (now += 5) };
+    const context = { now: () => (now += 5) };
     const fill = (leader: Pick<LocalLeader<unknown, unknown>, "run">, key: string) =>
       decodeResult(defaultCodec, leader.run([withKey(key, floats.prepare("fill").command)])[0] as Uint8Array);
     const first = new LocalLeader(floats, floats(), context);
@@ -239,11 +239,11 @@ describe("in a cluster", () => {
     expect(() => till.client(leader, { key: "a", session })).toThrow(/session.*key/);
   });
 
-  test("a key is refused while the members must remain able to return to the previous release", async () => {
+  test("a key works while a migration is held back", async () => {
     const held = tillOf({}, { version: 2, holdAtVersion: 1, heldInitial: { total: 0, isOpen: true } });
     await using cluster = await createTestCluster(held);
-    const call = held.client(await cluster.leader(), { key: "a", timeoutMs: 500 }).add(1);
-    await expect(call).rejects.toMatchObject({ code: "outdated", reason: "upgradePending", outcome: "not-executed" });
+    const client = held.client(await cluster.leader(), { key: "a" });
+    expect([await client.add(1), await client.add(1)]).toEqual([1, 1]);
   });
 
   test("the time without a leader does not count, and an idle group sweeps once", async () => {

@@ -4,7 +4,6 @@ import { type DefinedMachine, type MachineDefinition, plainCopy, withChecksums }
 import { defaultCodec } from "../../src/machine/values/codec.js";
 import { describeCommands } from "../../src/machine/versioned/describe-entry.js";
 import {
-  BATCH_FORMAT,
   type Batch,
   type Executor,
   executorOf,
@@ -97,7 +96,7 @@ export class LocalLeader<State, Commands> {
     this.leader = this.executor.lead({
       name: "a",
       maxEntryBytes: 64 * 1024,
-      members: () => [{ name: "a", code: { ...this.executor.code, entryFormat: BATCH_FORMAT } }],
+      members: () => [{ name: "a", code: this.executor.code }],
       nextUint32: () => Math.imul(++nextRandom, 0x9e3779b1) >>> 0,
       warn: (message) => this.warnings.push(message),
       ...context,

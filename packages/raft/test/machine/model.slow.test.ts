@@ -4,7 +4,6 @@ import { deserialize, serialize } from "node:v8";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineMachine, type MachineCodec, Rejection } from "../../src/index.js";
-import { BATCH_FORMAT } from "../../src/runtime/api/executor.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { classicClient, LocalLeader, replayed, restored } from "./local.js";
 
@@ -132,37 +131,31 @@ test.each(CODECS)("random classic commands match plain JavaScript, with %s", asy
   await fc.assert(property, { seed: 23, numRuns: 30 });
 });
 
-const FORMATS = CODECS.flatMap(([name, options]) => [2, BATCH_FORMAT].map((format) => [name, format, options] as const));
-
-test.each(FORMATS)(
-  "random batches of a versioned machine match plain JavaScript, with %s in format %i",
-  async (_, entryFormat, options) => {
-    const definition = defineMachine({ version: 1, initial, commands: { run }, ...options });
-    const members = () => [{ name: "a", code: { version: 1, allowed: 1, entryFormat } }];
-    const batch = fc.array(fc.tuple(fc.nat(), fc.boolean()), { minLength: 1, maxLength: 8 });
-    const property = fc.property(fc.array(batch, { minLength: 3, maxLength: 6 }), (batches) => {
-      let model = unshared(initial) as Container;
-      const running = new LocalLeader(definition, undefined, { members }).settle();
-      for (const steps of batches) {
-        const before = text(model);
-        const snapshot = running.machine.snapshot();
-        const prepared = steps.map(([seed, rejects]) => definition.prepare("run", seed, rejects));
-        const entries = running.batch(prepared.map(({ command }) => command));
-        expect(text(unshared(running.machine.state))).toBe(before);
-        const results = running.apply(entries);
-        for (const [index, [seed, rejects]] of steps.entries()) {
-          const [expected, next] = modelOf(model, seed, rejects);
-          expect(outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array))).toEqual(expected);
-          model = next;
-        }
-        expect(text(running.machine.read((state) => state))).toBe(text(model));
-        expect(text(unshared(restored(definition, [...snapshot]).state))).toBe(before);
+test.each(CODECS)("random batches of a versioned machine match plain JavaScript, with %s", async (_, options) => {
+  const definition = defineMachine({ version: 1, initial, commands: { run }, ...options });
+  const batch = fc.array(fc.tuple(fc.nat(), fc.boolean()), { minLength: 1, maxLength: 8 });
+  const property = fc.property(fc.array(batch, { minLength: 3, maxLength: 6 }), (batches) => {
+    let model = unshared(initial) as Container;
+    const running = new LocalLeader(definition).settle();
+    for (const steps of batches) {
+      const before = text(model);
+      const snapshot = running.machine.snapshot();
+      const prepared = steps.map(([seed, rejects]) => definition.prepare("run", seed, rejects));
+      const entries = running.batch(prepared.map(({ command }) => command));
+      expect(text(unshared(running.machine.state))).toBe(before);
+      const results = running.apply(entries);
+      for (const [index, [seed, rejects]] of steps.entries()) {
+        const [expected, next] = modelOf(model, seed, rejects);
+        expect(outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array))).toEqual(expected);
+        model = next;
       }
-      expect(text(unshared(replayed(definition, running.log).state))).toBe(text(model));
-    });
-    await fc.assert(property, { seed: 29, numRuns: 30 });
-  },
-);
+      expect(text(running.machine.read((state) => state))).toBe(text(model));
+      expect(text(unshared(restored(definition, [...snapshot]).state))).toBe(before);
+    }
+    expect(text(unshared(replayed(definition, running.log).state))).toBe(text(model));
+  });
+  await fc.assert(property, { seed: 29, numRuns: 30 });
+});
 
 test.each(CODECS)(
   "random pipelines match plain JavaScript, with %s",

@@ -43,7 +43,6 @@ afterEach(() => void vi.restoreAllMocks());
 const KINDS = {
   "a classic machine": {},
   "a versioned machine": { version: 1 },
-  "a strict machine": { version: 1 },
   "a machine without a time limit": { version: 1, timeLimitMs: Number.POSITIVE_INFINITY },
 };
 

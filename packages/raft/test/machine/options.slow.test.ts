@@ -20,7 +20,7 @@ async function open() {
 
 test("a machine takes numbers and switches as strings", async () => {
   const node = await open();
-  define({ version: 2, holdAtVersion: "1", strict: true, timeLimitMs: "500", limits: { timers: "5" } });
+  define({ version: 2, holdAtVersion: "1", timeLimitMs: "500", limits: { timers: "5" } });
   expect(await counter.admin(node).timers({ limit: "5" } as never)).toEqual([]);
   await counter.handle(node, {}, { concurrency: "2" } as never).close({ timeoutMs: "500" } as never);
 });

@@ -101,7 +101,7 @@ test.each(SEEDS)("seed %i", (seed) => {
   };
   for (let step = 0; step < 250; step += 1) {
     const program = random.below(2 ** 31);
-    const options = { codec: defaultCodec, purpose: "command", pending: pending.changes, mayMove: true } as const;
+    const options = { codec: defaultCodec, purpose: "command", pending: pending.changes } as const;
     const outcome = callWithDrafts(tree.draftBase, options, (state) => run(state as Container, program));
     expect(outcome.ok ? outcome.result : outcome.error, `step ${step}`).toBe(run(model, program));
     const changes = outcome.drafts.changes();

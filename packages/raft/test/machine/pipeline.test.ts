@@ -121,8 +121,7 @@ test("a batch that takes several turns sees each entry once, although some are a
 });
 
 describe("a pipeline", () => {
-  const members = () => [{ name: "a", code: { version: 1, allowed: 1, entryFormat: 2 } }];
-  const start = () => new LocalLeader(counter, undefined, { maxEntryBytes: 2 ** 21, members }).settle();
+  const start = () => new LocalLeader(counter, undefined, { maxEntryBytes: 2 ** 21 }).settle();
   const set = (delayMs: number, name: string) => counter.prepare("set", delayMs, name).command;
 
   test("ends once an entry is lost, as that of an expired session is, and its timers fire again", () => {
@@ -179,7 +178,7 @@ describe("a pipeline", () => {
       const random = new SeededRandom(seed);
       const steps = range(60).map((id) => [random.pick(names) ?? "shift", id] as const);
       const calls = steps.map((step) => table.prepare("edit", ...step));
-      const running = new LocalLeader(table, undefined, { members }).settle();
+      const running = new LocalLeader(table).settle();
       const results = running.pipelined(
         calls.map(({ command }) => command),
         random,

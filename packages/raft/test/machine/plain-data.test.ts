@@ -3,14 +3,9 @@ import { isDeepStrictEqual } from "node:util";
 import { describe, expect, test } from "vitest";
 import { defineMachine, plainCopy } from "../../src/index.js";
 import { createTestMachine } from "../../src/machine/testing/test-machine.js";
-import { decodeEffects } from "../../src/machine/versioned/entries.js";
 import type { VersionedMachine } from "../../src/machine/versioned/machine.js";
-import type { CodeVersion } from "../../src/runtime/api/executor.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { LocalLeader, localNode, replayed, restored } from "./local.js";
-
-const CURRENT: CodeVersion = { version: 1, allowed: 1, entryFormat: 2 };
-const withMembers = (...codes: (CodeVersion | null)[]) => ({ members: () => codes.map((code) => ({ name: "a", code })) });
 
 describe("array moves", () => {
   const queue = defineMachine({
@@ -27,37 +22,17 @@ describe("array moves", () => {
       },
     },
   });
-  const hasMoves = (entry?: Uint8Array) => decodeEffects(entry as Uint8Array)?.steps.some(({ kind }) => kind === "moves");
 
-  test.each(["shift", "filter"] as const)("the entry of %s is small, however long the array is", async (name) => {
-    const { client, log, machine } = new LocalLeader(queue, undefined, withMembers(CURRENT));
-    for (let round = 0; round < 10; round += 1) await client.add(1000);
-    await client[name]();
-    expect(log.at(-1)?.length).toBeLessThan(600);
-    expect(machine.state.ids).toHaveLength(9999);
-  });
-
-  test.each([
-    ["runs an earlier release", { version: 1, allowed: 1 }],
-    ["is down", null],
-    ["holds back a migration", { ...CURRENT, version: 2 }],
-  ])("are logged as copies while a member %s", async (_, code) => {
-    const { client, log, machine } = new LocalLeader(queue, undefined, withMembers(CURRENT, code));
-    await client.add(300);
-    expect(await client.shift()).toEqual([0, 1]);
-    expect(log.slice(-2).map(hasMoves)).toEqual([false, false]);
-    expect(machine.state.rows[0]).toEqual({ id: 1 });
-  });
-
-  test("stay allowed while a member is down, once an array has been long", async () => {
-    const first = new LocalLeader(queue, undefined, withMembers(CURRENT));
-    await first.client.add(3);
-    await first.client.add(300);
-    expect(first.log.slice(-2).map(hasMoves)).toEqual([false, true]);
-    const { client, log } = new LocalLeader(queue, restored(queue, first.machine), withMembers(CURRENT, null));
-    await client.shift();
-    expect(hasMoves(log.at(-1))).toBe(true);
-  });
+  test.each(["shift", "filter"] as const)(
+    "the entry of %s is small, however long the array is, even while a member is down",
+    async (name) => {
+      const { client, log, machine } = new LocalLeader(queue, undefined, { members: () => [{ name: "b", code: null }] });
+      for (let round = 0; round < 10; round += 1) await client.add(1000);
+      await client[name]();
+      expect(log.at(-1)?.length).toBeLessThan(600);
+      expect(machine.state.ids).toHaveLength(9999);
+    },
+  );
 });
 
 describe("a command", () => {
@@ -119,7 +94,7 @@ describe("a command", () => {
         },
       },
     });
-    const { client, log } = new LocalLeader(machine, undefined, withMembers(CURRENT));
+    const { client, log } = new LocalLeader(machine, undefined, { members: () => [{ name: "b", code: null }] });
     await client.take();
     expect(await client.read(({ list }) => list[0])).toBe(1);
     expect(Buffer.from(log.at(-1) ?? []).toString()).not.toContain("12345");
@@ -178,7 +153,7 @@ describe("a long array", () => {
       },
     },
   });
-  const start = () => new LocalLeader(journal, undefined, withMembers(CURRENT));
+  const start = () => new LocalLeader(journal, undefined, { members: () => [{ name: "b", code: null }] });
   const stored = ({ machine }: ReturnType<typeof start>) =>
     ((machine as VersionedMachine<object>).tree.draftBase as { rows: unknown[] }).rows;
 

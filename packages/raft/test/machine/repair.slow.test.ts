@@ -149,7 +149,7 @@ describe("migrations", () => {
     const [v1, v2] = [shop(1), shop(2)];
     const old = new LocalLeader(v1);
     old.run([v1.prepare("soon", "refund").command, v1.prepare("soon", "refuse").command]);
-    const member = { name: "b", code: { version: 2, allowed: 1, entryFormat: 2 } };
+    const member = { name: "b", code: { version: 2, allowed: 1 } };
     const leader = new LocalLeader(v2, replayed(v2, old.log), { members: () => [member] }).settle();
     expect(leader.executor.status()).toMatchObject({ stateVersion: 1, timers: 1 });
     expect(leader.warnings).toEqual([expect.stringContaining("the command refund was rejected after it read this.version")]);

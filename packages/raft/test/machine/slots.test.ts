@@ -3,24 +3,18 @@ import { describe, expect, test } from "vitest";
 import { CommandError, defineMachine, Rejection, type Session } from "../../src/index.js";
 import { backgroundOf } from "../../src/machine/api/timing.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
-import { decodeResult, encodeRefusal } from "../../src/machine/values/messages.js";
+import { encodeRefusal } from "../../src/machine/values/messages.js";
 import { SizeMeter } from "../../src/machine/values/size-meter.js";
 import { prepareCall } from "../../src/machine/values/typed-call.js";
 import { slotsIn } from "../../src/machine/versioned/batch-entry.js";
 import { decodeEffects, encodeEffects } from "../../src/machine/versioned/entries.js";
 import { PLAIN_SLOT } from "../../src/runtime/api/executor.js";
 import type { TypedCall } from "../../src/runtime/api/typed-call.js";
-import { JobList } from "../../src/runtime/group/machine/job-list.js";
 import { MachineRunner } from "../../src/runtime/group/machine/machine-runner.js";
 import { Proposal } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 import { refuseProposal, submitProposal, submitSessionRequest } from "../../src/runtime/group/requests.js";
-import {
-  decodeSessionRequest,
-  encodeSessionRequest,
-  SessionCall,
-  type SessionCommand,
-} from "../../src/runtime/group/session-table/request.js";
+import { encodeSessionRequest } from "../../src/runtime/group/session-table/request.js";
 import { createTestCluster, type TestClusterOptions } from "../../src/testing.js";
 import { sessionEntry } from "../runtime/group/sessions/table-script.js";
 import { type VirtualNode, VirtualNodes } from "../runtime/virtual-nodes.js";
@@ -162,16 +156,6 @@ describe("a typed call on the leader", () => {
     expect(await all([shop.client(follower, { session: resumed }).sell(1)])).toEqual([{ count: 1, sold: 1 }]);
   });
 
-  test("logs its result if it has a session, also before batches have begun", () => {
-    const members = () => [{ name: "b", code: { version: 1, allowed: 1, entryFormat: 2 } }];
-    const batch = new LocalLeader(shop, shop(), { members }).settle().leader.begin();
-    const commands = [new SessionCall(1, 1, 1, typedCall("soldOnlyOnce"))];
-    const list = new JobList({ from: "a", entryType: "session", commands, apart: [], respond: () => undefined }, batch);
-    const [entry = new Uint8Array()] = list.runNext(() => ({ ledFor: 0, decision: "run" }))?.entries ?? [];
-    const effects = decodeEffects((decodeSessionRequest(entry) as SessionCommand).command);
-    expect(decodeResult(defaultCodec, effects?.result ?? new Uint8Array())).toBe("first");
-  });
-
   test.each([false, true])("is encoded if leadership moves before it runs (session: %s)", async (hasSession) => {
     const { cluster, leader, follower, all } = await open();
     await using _ = cluster;
@@ -194,24 +178,12 @@ describe("limits count commands", () => {
   });
 });
 
-describe("batches begin", () => {
-  const member = (entryFormat: number, version = 1) => ({ name: "b", code: { version, allowed: 1, entryFormat } });
-
-  test.each([
-    ["once every member supports them", { members: () => [member(3), member(3)] }, true],
-    ["not with a member of the previous release", { members: () => [member(3), member(2)] }, false],
-    ["not with a member that is down", { members: () => [member(3), { name: "c", code: null }] }, false],
-    ["not during a hold", { members: () => [member(3), member(3, 2)] }, false],
-    ["not before all hosts are upgraded", { members: () => [member(3)], mayUseBatches: (): boolean => false }, false],
-    ["at once on upgraded hosts", { members: () => [{ name: "c", code: null }], mayUseBatches: (): boolean => true }, true],
-  ])("%s", (_, context, hasSlots) => {
-    expect(new LocalLeader(shop, shop(), context).settle().leader.begin().hasSlots).toBe(hasSlots);
-  });
-
-  test("for good, which a snapshot remembers", () => {
-    const machine = restored(shop, new LocalLeader(shop).settle().machine);
-    expect(new LocalLeader(shop, machine, { members: () => [member(2)] }).leader.begin().hasSlots).toBe(true);
-  });
+test.each([
+  ["is down", null],
+  ["holds back a migration", { version: 2, allowed: 1 }],
+])("commands share entries while a member %s", (_, code) => {
+  const { leader } = new LocalLeader(shop, shop(), { members: () => [{ name: "b", code }] }).settle();
+  expect(leader.begin().hasSlots).toBe(true);
 });
 
 describe("on a node", () => {
@@ -224,7 +196,7 @@ describe("on a node", () => {
     const cluster = new VirtualNodes(["a", "b", "c"], { stateMachine: shop as never, ...options });
     const leader = cluster.lead();
     const running = (name = leader) => cluster.node(name).host.running as NonNullable<VirtualNode["host"]["running"]>;
-    cluster.until("batches have begun", () => running().raft.lastApplied === 3);
+    cluster.until("the state is logged", () => running().raft.lastApplied === 2);
     return { cluster, leader, follower: leader === "a" ? "b" : "a", running };
   }
 
@@ -255,8 +227,8 @@ describe("on a node", () => {
         "",
       );
     submit(encodeSessionRequest(OPEN));
-    cluster.until("the entry is appended", () => running().raft.lastLogIndex === 4);
-    submit(sellIn(4));
+    cluster.until("the entry is appended", () => running().raft.lastLogIndex === 3);
+    submit(sellIn(3));
     cluster.until("both have replies", () => replies.length === 2);
     expect(replies).toEqual(["opened", "result"]);
   });
@@ -274,7 +246,7 @@ describe("on a node", () => {
         false,
       );
     cluster.until("both have replies", () => indexes.length === 2);
-    expect(indexes).toEqual([4, 5]);
+    expect(indexes).toEqual([3, 4]);
   });
 
   test("a follower's window is free once the shared entry is applied", () => {
@@ -282,12 +254,12 @@ describe("on a node", () => {
     let done = 0;
     for (const _ of range(10)) submitProposal(cluster.node(follower).host, sell, 5000, () => done++, "", 0, false);
     cluster.until("they are done", () => done === 10);
-    expect([running(follower).raft.lastApplied, running(follower).driver.admission.flights.commands]).toEqual([4, 0]);
+    expect([running(follower).raft.lastApplied, running(follower).driver.admission.flights.commands]).toEqual([3, 0]);
   });
 
   test("maxApplyLag counts commands", () => {
     const { cluster, leader, follower, running } = started({ maxApplyLag: 100 });
-    running(follower).runner.drop(3);
+    running(follower).runner.drop(2);
     for (const _ of range(200)) submitProposal(cluster.node(leader).host, sell, 5000, () => undefined, "", 0, false);
     cluster.until("they are committed", () => running(follower).driver.applyLag > 100);
     expect(running(follower).raft.commitIndex).toBeLessThan(10);

@@ -152,11 +152,7 @@ describe("commands", () => {
     });
     const leader = new LocalLeader(diary);
     expect(await leader.client.sum()).toBe(6);
-    expect(leader.log.map(describeCommand)).toEqual([
-      "(last part of the initial state, version 1)",
-      "(first batch entry) (no changes)",
-      "sum (no changes)",
-    ]);
+    expect(leader.log.map(describeCommand)).toEqual(["(last part of the initial state, version 1)", "sum (no changes)"]);
   });
 
   test("a command shadows the built-in method of the same name on `this`, and console.log shows its changes", async () => {
@@ -477,13 +473,6 @@ describe("migrations", () => {
 describe("conversion", () => {
   const commands = { add: (state: { count: number }, by: number) => (state.count += by) };
   const versioned = defineMachine({ version: 1, initial: { count: 0 }, commands });
-
-  test("while a classic member is running, commands fail and say why", async () => {
-    const members = () => [{ name: "b", code: { version: 0, allowed: 0 } }];
-    const { client, machine, leader } = new LocalLeader(versioned, replayed(versioned, [add(1)]), { members });
-    await expect(client.add(2)).rejects.toThrow("no command can run until b is upgraded");
-    expect([machine.state, leader.warnings()]).toEqual([{ count: 1 }, [expect.stringContaining("until b is upgraded")]]);
-  });
 
   test("a snapshot from before the conversion keeps the state, and does not look empty to a classic member of 0.13.0", () => {
     const machine = replayed(versioned, [add(3)]);

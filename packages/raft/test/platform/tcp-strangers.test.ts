@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { encodeOpening, encodeRefused, HandshakeReader } from "../../src/runtime/wire/handshake.js";
+import { encodeOpening, encodeRefused } from "../../src/runtime/wire/handshake.js";
 import { bytesOf, flipBit, frame, randomBytes, seededRandom } from "../runtime/wire/bytes.js";
 import { deadline, Endpoint, helloOf, introduce, RawClient, RawServer, textBytes } from "./tcp-world.js";
 
@@ -41,8 +41,8 @@ async function pair(
 
 /** The first bytes that a node b of each release sends. */
 const OPENINGS = {
-  "0.12.0": "UVVPUgUADQABACUAAQEBAQEBAQEBAQEBAQEBAQEBAGJiAAAAAAAAAAEAAAAAAAAAANFisME=",
   "0.13.0": "UVVPUgUADgABACUAAQEBAQEBAQEBAQEBAQEBAQEBAGJiAAAAAAAAAAEAAAAAAAAAAJNosXI=",
+  "0.14.0": "UVVPUg4ADwABADEAAQEBAQEBAQEBAQEBAQEBAQEBAGJiAAAAAAAAAAEAAAAAAAAAAAAAAAAAAAAAAAAAACGr8KM=",
 };
 
 describe("other protocol versions", () => {
@@ -52,50 +52,47 @@ describe("other protocol versions", () => {
     caller.socket.write(encodeOpening("main", helloOf("b"), { min: 97, max: 99 }));
     expect(await caller.answer()).toEqual({
       kind: "refused",
-      reason: `the caller speaks peer protocol version 97 to 99, but this node speaks 14 to 15: upgrade this node first`,
+      reason: `the caller speaks peer protocol version 97 to 99, but this node speaks 15: upgrade this node first`,
     });
     await caller.ended;
     expect(a.warnings).toEqual([
-      `a connection from 127.0.0.1 was refused: the caller speaks peer protocol version 97 to 99, but this node speaks 14 to 15: upgrade this node first`,
+      `a connection from 127.0.0.1 was refused: the caller speaks peer protocol version 97 to 99, but this node speaks 15: upgrade this node first`,
     ]);
     expect(a.received_).toEqual([]);
   });
 
-  const STEP = "upgrade every member to release 0.13.0 first, or stop all members and upgrade them together";
+  const STEP = "upgrade every member to release 0.14.0 first, or stop all members and upgrade them together";
 
-  test("a caller of release 0.12.0 is refused, and both sides get the upgrade step", async () => {
+  test("a caller of release 0.13.0 is refused, and both sides get the upgrade step", async () => {
     const a = await endpoint("a");
     const caller = client(a);
-    caller.socket.write(Buffer.from(OPENINGS["0.12.0"], "base64"));
-    const reason = `the caller speaks peer protocol version 5 to 13, but this node speaks 14 to 15: ${STEP}`;
+    caller.socket.write(Buffer.from(OPENINGS["0.13.0"], "base64"));
+    const reason = `the caller speaks peer protocol version 5 to 14, but this node speaks 15: ${STEP}`;
     expect(await caller.answer()).toEqual({ kind: "refused", reason });
     await caller.ended;
     expect(a.warnings).toEqual([`a connection from 127.0.0.1 was refused: ${reason}`]);
   });
 
-  test("a rejection by release 0.12.0 is reported with the upgrade step", async () => {
-    const server = new RawServer(helloOf("b"), () => undefined, encodeRefused("upgrade this node first", { min: 5, max: 13 }));
+  test("a rejection by release 0.13.0 is reported with the upgrade step", async () => {
+    const server = new RawServer(helloOf("b"), () => undefined, encodeRefused("upgrade this node first", { min: 5, max: 14 }));
     things.push(server);
     await server.listen();
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: server.address }]);
     await a.until("a refusal", () => a.closings.length > 0);
-    expect(a.warnings[0]).toContain(`it speaks peer protocol version 5 to 13, but this node speaks 14 to 15: ${STEP}`);
+    expect(a.warnings[0]).toContain(`it speaks peer protocol version 5 to 14, but this node speaks 15: ${STEP}`);
   });
 
-  test("a caller of release 0.13.0 opens in the layout of version 5, and is accepted once it has repeated its opening", async () => {
+  test("a caller of release 0.14.0, which also offers version 14, is accepted", async () => {
     const a = await endpoint("a");
     const caller = client(a);
-    caller.socket.write(Buffer.from(OPENINGS["0.13.0"], "base64"));
-    await caller.until(() => caller.bytes.length >= 16);
-    expect(new HandshakeReader().push(caller.take())).toMatchObject({ kind: 5, versions: { min: 14, max: 14 } });
-    caller.socket.write(encodeOpening("main", helloOf("b"), { min: 14, max: 14 }));
-    expect(await caller.answer()).toMatchObject({ kind: "accepted", hello: { name: "a", version: 14 } });
+    caller.socket.write(Buffer.from(OPENINGS["0.14.0"], "base64"));
+    expect(await caller.answer()).toMatchObject({ kind: "accepted", hello: { name: "a", version: 15 } });
     expect(a.warnings).toEqual([]);
   });
 
   test("a rejection by a newer peer is reported unchanged", async () => {
-    const words = "the caller speaks peer protocol version 14, but this node speaks 97 to 99: upgrade the caller first";
+    const words = "the caller speaks peer protocol version 15, but this node speaks 97 to 99: upgrade the caller first";
     const server = new RawServer(helloOf("b"), () => undefined, encodeRefused(words, { min: 97, max: 99 }));
     things.push(server);
     await server.listen();

@@ -432,7 +432,6 @@ describe("many groups in one process", () => {
     const world = new VirtualHosts(three);
     world.create("a", "one");
     const { host } = world.at("a");
-    world.until("a is marked", () => host.formats.isOpen);
     let reported: RaftError | null = null;
     host.create("two", null, 5000, (error) => {
       reported = error;

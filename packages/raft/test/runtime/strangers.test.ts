@@ -9,6 +9,7 @@ import { isPlaceholder } from "../../src/core/membership/configuration.js";
 import { submitChange } from "../../src/runtime/group/requests.js";
 import type { MembershipProgress, PeerHello } from "../../src/runtime/index.js";
 import { memberId, memberName } from "../../src/runtime/member-id.js";
+import { supports } from "../../src/runtime/wire/features.js";
 import { PROTOCOL_VERSION } from "../../src/runtime/wire/handshake.js";
 import { encodeMessage } from "../../src/runtime/wire/messages.js";
 import { encodeNote } from "../../src/runtime/wire/payload.js";
@@ -25,20 +26,20 @@ function hello(name: string, incarnation: bigint): PeerHello {
   return { clusterId: harness.handler.hello().clusterId, name, incarnation, boot: 1, founders: [], version: PROTOCOL_VERSION };
 }
 
-test.each([13, undefined])("a peer is refused with the upgrade step if a custom transport reports the version %s", (version) => {
+test.each([14, undefined])("a peer is refused with the upgrade step if a custom transport reports the version %s", (version) => {
   const peer = hello("d", 4n);
   expect(harness.handler.greet(peer, "accepted")).toBeNull();
   expect(harness.handler.greet({ ...peer, version: version as number }, "accepted")).toContain(
-    `version ${version} for d, but this node needs 14 or later: upgrade every member to release 0.13.0 first`,
+    `version ${version} for d, but this node needs 15 or later: upgrade every member to release 0.14.0 first`,
   );
 });
 
-test("a peer speaks a protocol version only once it is connected", () => {
+test("a peer supports a feature only once it is connected", () => {
   const { peers } = harness.host.hostProcess;
-  const spoken = () => [PROTOCOL_VERSION, PROTOCOL_VERSION + 1].map((version) => peers.speaks("d", version));
-  expect(spoken()).toEqual([false, false]);
+  const isSupported = () => supports(peers.helloOf(memberId("d", 4n)), "base");
+  expect(isSupported()).toBe(false);
   dialed("d", hello("d", 4n));
-  expect(spoken()).toEqual([true, false]);
+  expect(isSupported()).toBe(true);
 });
 
 /** Runs a membership change as far as it can proceed without help from other nodes. */
@@ -71,18 +72,15 @@ const log = (lastIndex: number, wasMember = lastIndex > 0): Uint8Array =>
   });
 const members = (): readonly string[] => harness.host.running?.raft.configuration.members.map(({ id }) => id) ?? [];
 
-test.each([
-  [14, true],
-  [15, false],
-])("a sole initial member without join exempts only a peer that cannot force a change: version %d", (version, isAdded) => {
-  const d = { ...hello("d", 4n), version };
+test("a sole initial member without join does not stage a promotion that a peer forwards", () => {
+  const d = hello("d", 4n);
   change({ kind: "members", addLearners: [{ name: "d", address: "d:1", incarnation: "0000000000000004" }] });
   dialed("d", d);
   const promote = [memberId("d", 4n)];
   const wanted = { kind: "members", add: [], addLearners: [], promote, demote: [], remove: [] } as const;
   const term = harness.host.status().currentTerm;
   hears(d, encodeMessage(0, { type: "ChangeRequest", term, requestId: 1, expectedIndex: null, change: wanted }));
-  expect(harness.host.status().configuration.staged !== null).toBe(isAdded);
+  expect(harness.host.status().configuration.staged).toBeNull();
 });
 
 describe("a member that was added by its address alone", () => {

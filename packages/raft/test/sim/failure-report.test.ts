@@ -21,8 +21,8 @@ test("a broken invariant is reported with the last commands, their arguments and
   };
   const { failure } = simulate({ workload, ...CALM, nodes: 1 });
   expect(failure?.timeline.at(-2)).toMatch(/n0 applies operation \d+ at index \d+: book\("A17", \{"name": "Ada"\}\) returns 5$/);
-  // The first two entries are the initial state and the switch to batch entries.
-  expect(failure?.commands).toHaveLength(7);
+  // The first entry is the initial state.
+  expect(failure?.commands).toHaveLength(6);
   const saved = JSON.parse(JSON.stringify(failure?.plan)) as Plan;
   expect(saved.workload).toEqual({ name: "seats", builtIn: false });
   expect(explainPlan(saved, workload).timeline).toEqual(failure?.timeline);

@@ -304,8 +304,8 @@ describe("an unreliable network", () => {
     expect(cluster.log("c").length).toBeLessThan(cluster.log("a").length);
     cluster.setNetwork();
     await cluster.settle();
-    expect(cluster.describeLog("c").at(-3)).toBe("2 (term 1): (last part of the initial state, version 1)");
-    expect(cluster.describeLog("c").at(-1)).toBe("4 (term 1): add (state[0] = 'x')");
+    expect(cluster.describeLog("c").at(-2)).toBe("2 (term 1): (last part of the initial state, version 1)");
+    expect(cluster.describeLog("c").at(-1)).toBe("3 (term 1): add (state[0] = 'x')");
     expect(() => cluster.setNetwork({ loss: 10 })).toThrow("loss is 10: it must be a number from 0 to 1");
     expect(() => cluster.setNetwork({ delay: 1 } as never)).toThrow("no option delay");
   });

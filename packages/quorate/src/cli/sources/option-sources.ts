@@ -120,8 +120,6 @@ export class OptionSources {
       serve.setOptionValue("secret", await readSecretFile(secretFile));
     }
     if (!isSet(serve, "secret") && secretFile === undefined) this.#spellings.set("secret", variableOf("secret"));
-    // Unlike the flag, the variable does not keep 0.13.0 from starting after a rollback.
-    if (!isSet(serve, "insecurePeers")) this.#spellings.set("--insecure-peers", variableOf("insecure-peers"));
     for (const variable of unknown) this.#reportUnknown(serve, variable, [...settings.keys()]);
     refuseEmptySecurity(serve.opts(), empty);
   }

@@ -29,7 +29,7 @@ export interface HostMonitor {
   heardAt(id: MemberId): Micros | null;
   /** The process has reacted to everything that was sent to it before this time. */
   handledThrough(id: MemberId): Micros;
-  /** Whether the process may not have handled what was sent to it at this time. False if it does not follow rule 4. */
+  /** Whether the process may not have handled what was sent to it at this time. False if it is not connected. */
   hasBacklog(id: MemberId, sentAt: Micros): boolean;
   /** False holds back a staged change although its learners have caught up, and refuses one that would become joint at once. */
   mayChangeVoters?(voters: readonly MemberId[]): boolean;

@@ -5,16 +5,14 @@ import { clockOf, sendCall } from "../../runtime/api/typed-call.js";
 import { notExecuted } from "../../runtime/group/outcomes.js";
 import { micros } from "../../runtime/group/requests.js";
 import { asUnknown } from "../../runtime/group/sessions/retry-until-known.js";
-import { CommandError, NOT_A_COMMAND } from "../values/errors.js";
-import { decodeRefusal, encodeFailure, isFailure, KEYS_UNSUPPORTED } from "../values/messages.js";
+import { CommandError } from "../values/errors.js";
+import { decodeRefusal, isFailure } from "../values/messages.js";
 import { decodeText } from "../values/text.js";
 import { backgroundOf, type Timing } from "./timing.js";
 import type { WatchedNode } from "./watch.js";
 
 const FIRST_PAUSE_MS = 5;
 const MAX_PAUSE_MS = 200;
-/** What a leader of release 0.13.0 makes of a command with a key. */
-const NOT_UNDERSTOOD = encodeFailure(NOT_A_COMMAND);
 
 /** Returns the encoded result. `keyMs` is how long a key lasts. */
 export async function callWithKey(
@@ -32,7 +30,7 @@ export async function callWithKey(
     let error: RaftError;
     try {
       const { result } = await sendCall(target, message, attemptOptions);
-      const refusal = decodeRefusal(Buffer.compare(result, NOT_UNDERSTOOD) === 0 ? KEYS_UNSUPPORTED : result);
+      const refusal = decodeRefusal(result);
       if (refusal !== null) error = refusal;
       else if (doubt !== null && isFailure(result)) error = failedInDoubt(doubt, result);
       else return result;
@@ -76,7 +74,7 @@ function timingOf(target: Pick<WatchedNode, "propose">): Pick<Timing, "now" | "s
 function isRetried({ code, reason, retry, cause }: RaftError, inDoubt: boolean, { onlyInTerm = 0 }: ProposeOptions): boolean {
   if (code === "timeout" || code === "aborted" || (code === "notLeader" && onlyInTerm !== 0)) return false;
   if (cause instanceof CommandError) return false;
-  // The members of a cluster that has just started announce their release within moments.
+  // A leader of release 0.14.0 refuses keys in a cluster that has just started, until every member has announced itself.
   if (reason === "upgradePending" || code === "resultUnavailable") return true;
   return retry === "now" && (inDoubt || code === "notLeader");
 }

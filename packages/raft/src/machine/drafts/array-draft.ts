@@ -151,7 +151,7 @@ export class ArrayDraft extends Draft {
     const [start, count] = range;
     const added = values.map((value) => ({ value }));
     // In a short array, slots cost little, and let an element that is put back be logged as a move.
-    const mayShift = this.#slots === null && this.scope.mayMove && this.#length >= LONG_ARRAY;
+    const mayShift = this.#slots === null && this.#length >= LONG_ARRAY;
     const removed =
       mayShift && start === 0 && typeof count === "number" && added.length === 0
         ? this.#shift(count)
@@ -298,7 +298,6 @@ export class ArrayDraft extends Draft {
   /** Changes nothing. */
   #arrange(slots: readonly Slot[], path: readonly unknown[]): Arrangement {
     const original = this.#original;
-    const { mayMove } = this.scope;
     const primitives = new PrimitiveFinder(original);
     const kept = new Uint8Array(original.length);
     const members: Member[] = [];
@@ -307,9 +306,9 @@ export class ArrayDraft extends Draft {
     for (let to = 0; to < slots.length; to += 1) {
       const slot = slots[to];
       if (slot === undefined) throw new InvalidValue(hasGaps(this.path));
-      const from = typeof slot === "number" ? slot : this.#originOf(slot, primitives, mayMove ? expected : to);
+      const from = typeof slot === "number" ? slot : this.#originOf(slot, primitives, expected);
       // A container that appears twice must be copied, because the state is a tree.
-      if (from === NOWHERE || (from !== to && !mayMove) || (kept[from] === KEPT && isObject(original.at(from)))) {
+      if (from === NOWHERE || (kept[from] === KEPT && isObject(original.at(from)))) {
         members.push([String(to), this.#valueOf(slot)]);
         continue;
       }
@@ -325,7 +324,6 @@ export class ArrayDraft extends Draft {
   /** Finds the members that are copies of left-over elements. This comes last, because an element itself has the first claim. */
   #withCopies(arrangement: Arrangement, path: readonly unknown[]): Arrangement {
     const { members, length, kept } = arrangement;
-    const { mayMove } = this.scope;
     const origins = originsOf(arrangement);
     const objects = members.filter(([, value]) => isObject(value)).map(([to, value]) => [Number(to), value as object] as const);
     const patches: Patch[] = [];
@@ -341,7 +339,7 @@ export class ArrayDraft extends Draft {
     // The first value that has parts of an element is almost certainly its copy, so it comes before the guesses below. Trying all
     // such values would take quadratic time, and trying one again would double the time at each level of a tree.
     const claimants = new Map<number, number>();
-    if (mayMove && this.#children.length > 0)
+    if (this.#children.length > 0)
       for (const [to, value] of objects) {
         const from = this.#ownerOfParts(value);
         if (claimants.has(from)) continue;
@@ -351,7 +349,7 @@ export class ArrayDraft extends Draft {
     // These guesses need no further move, so a wrong one cannot make the entry larger.
     for (const [to, value] of objects) {
       if (origins[to] !== NOWHERE) continue;
-      const [previous = NOWHERE, next = NOWHERE] = mayMove ? [origins[to - 1], origins[to + 1]] : [];
+      const [previous = NOWHERE, next = NOWHERE] = [origins[to - 1], origins[to + 1]];
       let from = isLeft(next - 1) ? next - 1 : to;
       if (previous !== NOWHERE && isLeft(previous + 1)) from = previous + 1;
       if (claimants.get(from) !== to) match(to, value, from);

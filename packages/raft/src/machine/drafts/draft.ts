@@ -37,8 +37,6 @@ export interface Scope {
   readonly purpose: Purpose;
   /** The changes of earlier commands that the state does not have yet. */
   readonly pending: Pending | null;
-  /** Whether changes may contain moves. */
-  readonly mayMove: boolean;
   /** What the function has stored, apart from primitives. Filled by `collect`. */
   readonly placements: Placements;
   /** Limits the size of what `collect` copies. */
@@ -362,23 +360,21 @@ export class Draft {
   /** Adds the changes that turn a child into the value that the function has put in its place. Returns false if it is not a copy. */
   protected reuseChild(key: unknown, value: unknown, changes: Change[], path: readonly unknown[]): boolean {
     if (this.childAt(key) === undefined) return false;
-    // The leader learns from the change to an array that it has become long, and must allow moves.
-    const isRequired = Array.isArray(value) && this.scope.mayMove;
-    if (!isRequired && !takesAtLeast(this, value, SMALL_BYTES)) return false;
-    const patch = this.patchOfChild(key, value, path, isRequired);
+    if (!takesAtLeast(this, value, SMALL_BYTES)) return false;
+    const patch = this.patchOfChild(key, value, path);
     if (patch !== null) this.collectPatch(patch, changes);
     return patch !== null;
   }
 
   /** Returns null unless the value is a new container of the child's type, and is worth patching. It changes nothing. */
-  protected patchOfChild(key: unknown, value: unknown, path: readonly unknown[], isRequired = false): Patch | null {
+  protected patchOfChild(key: unknown, value: unknown, path: readonly unknown[]): Patch | null {
     // A function cannot have copied a child that it has not read.
     const view = this.childAt(key);
     const child = view === undefined || this.scope.draftOf(value) !== undefined ? undefined : this.scope.draftOf(view);
     const contents = localized(value) as object;
     if (child === undefined || !haveOneType(child.base, contents)) return null;
     const patch = child.patchFor(value as object, contents, extended(path, key));
-    return patch !== null && (isRequired || savesSpace(patch)) ? patch : null;
+    return patch !== null && savesSpace(patch) ? patch : null;
   }
 
   /** Compares a copy with the container as it was before this command. `contents` is the copy as data of this realm. */

@@ -21,7 +21,6 @@ export interface DraftOptions {
   readonly codec: MachineCodec;
   readonly purpose: Purpose;
   readonly pending?: Pending | null;
-  readonly mayMove?: boolean;
   readonly meter?: Meter;
   readonly stopwatch?: Stopwatch | undefined;
   /** After this many accesses, a query is *long*, and gets records without proxies. */
@@ -41,7 +40,6 @@ export class DraftScope implements ViewScope {
   readonly codec: MachineCodec;
   readonly purpose: Purpose;
   readonly pending: Pending | null;
-  readonly mayMove: boolean;
   readonly meter: Meter | undefined;
   /** The error of an operation that the state does not support. */
   failure: Error | null = null;
@@ -77,7 +75,6 @@ export class DraftScope implements ViewScope {
     this.codec = options.codec;
     this.purpose = options.purpose;
     this.pending = options.pending ?? null;
-    this.mayMove = options.mayMove ?? false;
     this.meter = options.meter;
     this.#stopwatch = options.stopwatch;
     this.#proxiedReads = options.proxiedReads ?? Number.POSITIVE_INFINITY;

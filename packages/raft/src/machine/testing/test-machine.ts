@@ -1,7 +1,7 @@
 /** Takes the place of a node around a versioned machine and its leader: every batch is committed and applied at once. */
 import { randomInt } from "node:crypto";
 import { detached } from "../../platform/process/async-context.js";
-import { BATCH_FORMAT, executorOf, type MachineLeader, PLAIN_SLOT } from "../../runtime/api/executor.js";
+import { executorOf, type MachineLeader, PLAIN_SLOT } from "../../runtime/api/executor.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
 import { KIND, type ObjectKinds } from "../../runtime/api/object-kinds.js";
@@ -78,7 +78,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     if (machine.header.version > version)
       throw invalid(`cannot deploy version ${version}, because the state has been migrated to version ${machine.header.version}`);
     if (!migrate) machine.holdMigrations();
-    const code = { ...machine.code, entryFormat: BATCH_FORMAT };
+    const { code } = machine;
     this.#machine = machine;
     this.#now = now;
     this.#maxEntryBytes = maxEntryBytes;

@@ -119,6 +119,7 @@ export function isFailure(result: Uint8Array): boolean {
 const KEY_REFUSALS = {
   keyReused: ["invalidArgument", "never"],
   keysFull: ["overloaded", "now"],
+  // Only a leader of release 0.14.0 logs this one.
   upgradePending: ["outdated", "now"],
 } as const;
 
@@ -127,11 +128,6 @@ export type RefusalCode = "notLeader" | "overloaded" | "outdated" | "migrationFa
 export function encodeRefusal(code: RefusalCode, message: string): Uint8Array {
   return joined(REFUSAL, encoder.encode(`${code} ${message}`));
 }
-
-export const KEYS_UNSUPPORTED = encodeRefusal(
-  "upgradePending",
-  "a command cannot have a key until every member has been upgraded from release 0.13.0, and all have been up together without holdAtVersion, so nothing changed: finish the upgrade, or call it without a key",
-);
 
 /** Returns null for any other result. */
 export function decodeRefusal(bytes: Uint8Array): RaftError | null {

@@ -1,19 +1,12 @@
 /** Runs the commands and timers of one batch. Each gets exactly one slot, even if it fails. */
 
 import { invariant } from "../../core/invariants.js";
-import { BATCH_FORMAT, type Entries, type LeaderContext, PLAIN_SLOT, type Slot } from "../../runtime/api/executor.js";
+import { type Entries, type LeaderContext, PLAIN_SLOT, type Slot } from "../../runtime/api/executor.js";
 import { NO_LIMIT, type Overrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import type { Command } from "../../runtime/api/typed-call.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Change, NONE } from "../values/change.js";
-import {
-  encodeFailure,
-  encodeRefusal,
-  KEYS_UNSUPPORTED,
-  type KeyedCommand,
-  nameOfCommand,
-  splitKey,
-} from "../values/messages.js";
+import { encodeFailure, encodeRefusal, type KeyedCommand, nameOfCommand, splitKey } from "../values/messages.js";
 import { InvalidValue } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
@@ -66,7 +59,8 @@ export class CommandBatch {
     this.#listener = listener;
     this.#pipeline = pipeline;
     this.#runner = new CommandRunner(applied, pipeline, context, () => listener.hint());
-    this.hasSlots = pipeline.entryFormat >= BATCH_FORMAT;
+    // Without a logged state, a member takes an entry for a classic command, which has a single result.
+    this.hasSlots = applied.header.version > 0;
     this.#writer = new EntryWriter({ applied, pipeline, arena, maxEntryBytes: context.maxEntryBytes });
   }
 
@@ -139,9 +133,9 @@ export class CommandBatch {
     return this.#pipeline.seal(encodePart(this.#pipeline.link, part));
   }
 
-  /** Adds a slot of the machine's own, without changes. `name` is for tools. */
-  addSteps(steps: readonly Step[], name = ""): void {
-    this.#write({ name, result: EMPTY, changes: NONE, steps }, PLAIN_SLOT);
+  /** Adds a slot of the machine's own, without changes. */
+  addSteps(steps: readonly Step[]): void {
+    this.#write({ name: "", result: EMPTY, changes: NONE, steps }, PLAIN_SLOT);
   }
 
   #runBytes(command: Uint8Array, slot: Slot): Failure | null {
@@ -154,7 +148,7 @@ export class CommandBatch {
   #runWithKey(keyed: KeyedCommand, slot: Slot): Failure | null {
     let found: ReturnType<LeaderKeys["find"]>;
     try {
-      found = this.hasSlots ? this.#keys.find(keyed) : KEYS_UNSUPPORTED;
+      found = this.#keys.find(keyed);
     } catch (error) {
       return failureOf({ title: `the command ${nameOf(keyed.command)}` }, describeFailure(error));
     }

@@ -70,8 +70,6 @@ export function failureOf({ title }: { readonly title: string }, reason: string)
 /** Runs the commands of one batch. */
 export class CommandRunner {
   stopwatch = NO_LIMIT;
-  /** Whether every member can apply moves. Otherwise, an element that moves is logged as a copy. */
-  readonly mayMove: boolean;
   readonly #applied: Applied;
   readonly #pipeline: Pipeline;
   readonly #context: LeaderContext;
@@ -88,7 +86,6 @@ export class CommandRunner {
     this.#hint = hint;
     this.#missing = applied.definition.initialKeys.missingFrom(applied.tree.draftBase);
     this.#missingNames = new Set(this.#missing.flatMap((path) => path.slice(-1)));
-    this.mayMove = pipeline.entryFormat >= 2;
   }
 
   /** `before` are the effects that remain even if the command is rejected. With `logsResult`, a typed call does not keep its result. */
@@ -139,7 +136,6 @@ export class CommandRunner {
       codec: definition.codec,
       purpose: "command",
       pending: pending.changes,
-      mayMove: this.mayMove,
       watchedKeys: this.#missingNames,
       stopwatch,
       meter: this.#newMeter(),

@@ -2,8 +2,6 @@
 import type { Entries, Slot } from "../../runtime/api/executor.js";
 import { MAX_SLOTS } from "../../runtime/api/slots.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
-import { LONG_ARRAY } from "../values/arrays.js";
-import type { Change } from "../values/change.js";
 import { defaultCodec } from "../values/codec.js";
 import { MAX_NAME_BYTES } from "../values/messages.js";
 import type { Applied } from "./applied.js";
@@ -80,15 +78,12 @@ export class EntryWriter {
   }
 
   #effectsOf({ name, result, changes, steps }: CommandEffects): Effects {
-    const { applied, pipeline } = this.#parts;
-    // A long array records the support for moves in advance, so that it can be shifted even while a member is down.
-    const needsMoves = ({ moves = [], length }: Change): boolean =>
-      moves.length > 0 || (length >= LONG_ARRAY && applied.header.entryFormat < 2);
+    const hasMoves = changes.some(({ moves = [] }) => moves.length > 0);
     return {
       name: Buffer.from(name).subarray(0, MAX_NAME_BYTES),
       result,
-      changes: encodeChanges(applied.definition.codec, changes),
-      steps: pipeline.entryFormat >= 2 && changes.some(needsMoves) ? [{ kind: "moves" }, ...steps] : steps,
+      changes: encodeChanges(this.#parts.applied.definition.codec, changes),
+      steps: hasMoves ? [{ kind: "moves" }, ...steps] : steps,
     };
   }
 

@@ -5,13 +5,7 @@
  * entry that set it is applied, and timers with later deadlines wait for it.
  */
 import { invariant } from "../../core/invariants.js";
-import {
-  BATCH_FORMAT,
-  type Batch,
-  type LeaderContext,
-  type MachineLeader,
-  pendingMigration,
-} from "../../runtime/api/executor.js";
+import { type Batch, type LeaderContext, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
 import type { SliceListener } from "../values/capture.js";
@@ -81,7 +75,6 @@ export class Leader implements MachineLeader {
     if (this.#applied.refusal !== null) return Number.POSITIVE_INFINITY;
     if (this.#rewrite !== null || this.#mayChangeVersion() || this.#applied.isPartlyMigrated) return 0;
     if (pendingMigration(this.#applied) !== null) return Number.POSITIVE_INFINITY;
-    if (!isAhead && this.#mustRecordFormat()) return 0;
     const now = Date.now();
     const next = this.#timers.refresh(now);
     return next <= now && next > this.#firstUnappliedDeadline() ? Number.POSITIVE_INFINITY : next - now;
@@ -92,32 +85,9 @@ export class Leader implements MachineLeader {
     return applied.refusal === null && pendingMigration(applied) === null ? this.#keys.idleMs() : Number.POSITIVE_INFINITY;
   }
 
-  /** Once the state has recorded the support for batches, keys also work while a member is down. A host needs no such record. */
-  #mustRecordFormat(): boolean {
-    const isOpen = this.#applied.header.entryFormat < BATCH_FORMAT && this.#context.mayUseBatches === undefined;
-    return isOpen && this.#entryFormat() === BATCH_FORMAT;
-  }
-
-  /** The pipeline drains for a new format, and for a migration that is ready, because that works on the applied state. */
+  /** The pipeline drains for a migration that is ready, because that works on the applied state. */
   mayRunAhead(): boolean {
-    const pipeline = this.#pipeline;
-    if (pipeline?.mayGrow() !== true || this.#mayChangeVersion()) return false;
-    return pipeline.entryFormat === BATCH_FORMAT || pipeline.entryFormat === this.#entryFormat();
-  }
-
-  /**
-   * A format is used once every member has announced it, and the state remembers that. A member that holds back a migration must
-   * remain able to return to its previous release.
-   */
-  #entryFormat(): number {
-    const { entryFormat, version } = this.#applied.header;
-    if (entryFormat === BATCH_FORMAT) return entryFormat;
-    const isHostReady = this.#context.mayUseBatches?.();
-    if (isHostReady === true && version > 0) return BATCH_FORMAT;
-    const formats = this.#context
-      .members()
-      .map(({ code }) => (code !== null && code.allowed >= code.version ? code.entryFormat : 1) ?? 1);
-    return Math.max(entryFormat, Math.min(...formats, isHostReady === undefined && version > 0 ? BATCH_FORMAT : 2));
+    return this.#pipeline?.mayGrow() === true && !this.#mayChangeVersion();
   }
 
   watchView(): (() => boolean) | null {
@@ -140,7 +110,7 @@ export class Leader implements MachineLeader {
   begin(isAhead = false): Batch {
     if (isAhead) invariant(this.mayRunAhead(), "a batch runs ahead only of an open pipeline", this.#context.name);
     else this.#endPipeline();
-    const pipeline = this.#pipeline ?? new Pipeline(this.#applied, this.#randomStamp(), this.#entryFormat());
+    const pipeline = this.#pipeline ?? new Pipeline(this.#applied, this.#randomStamp());
     const { refusal, header } = this.#applied;
     const batch = new CommandBatch(this.#applied, pipeline, this.#context, this.#arena, this.#keys, {
       failed: (name, message) => this.#warn(name, message),
@@ -160,7 +130,7 @@ export class Leader implements MachineLeader {
     });
     if (refusal !== null) return responding([], encodeRefusal("outdated", `on the leader, ${this.#context.name}, ${refusal}`));
     if (this.#rewrite !== null || this.#mayChangeVersion()) return running(this.#changeVersion(batch), "hold");
-    if (header.version === 0) return responding([], encodeFailure(this.#versionFailure ?? this.#unconverted()));
+    if (header.version === 0) return responding([], encodeFailure(this.#versionFailure ?? "no state has been logged"));
     // Any other entry makes the members discard the parts of an abandoned migration, and stop reporting it.
     if (this.#applied.isPartlyMigrated) batch.addSteps([]);
     const own = batch.take().entries;
@@ -170,7 +140,6 @@ export class Leader implements MachineLeader {
     this.#pipeline = pipeline;
     const sweep = this.#keys.takeSweep();
     if (sweep !== null) batch.addSteps([sweep]);
-    else if (!isAhead && this.#mustRecordFormat()) batch.addSteps([], "(first batch entry)");
     return running(this.#fireTimers(batch));
   }
 
@@ -179,11 +148,9 @@ export class Leader implements MachineLeader {
   /** The members that do not allow the next version. */
   waitingFor(): readonly string[] {
     const { header, definition } = this.#applied;
-    if (header.version >= definition.versioning.version) return [];
     // No command runs before a new or classic state has been logged, so that must not wait for a member that is down.
-    const isReady = (allowed: number | undefined): boolean =>
-      allowed === undefined ? header.version === 0 : allowed > header.version;
-    return this.#context.members().flatMap(({ name, code }) => (isReady(code?.allowed) ? [] : [name]));
+    if (header.version === 0 || header.version >= definition.versioning.version) return [];
+    return this.#context.members().flatMap(({ name, code }) => ((code?.allowed ?? 0) > header.version ? [] : [name]));
   }
 
   versionFailure(): string | null {
@@ -351,17 +318,12 @@ export class Leader implements MachineLeader {
   // ---- Reporting ----
 
   warnings(): readonly string[] {
-    const { header, timers } = this.#applied;
+    const { timers } = this.#applied;
     const timer = this.#timerFailure;
     return [
-      ...(header.version === 0 && this.waitingFor().length > 0 ? [this.#unconverted()] : []),
       ...[this.#versionFailure].filter((warning) => warning !== null),
       ...(timer !== null && timers.items.has(timer.id) ? [timer.message] : []),
     ];
-  }
-
-  #unconverted(): string {
-    return `no command can run until ${this.waitingFor().join(", ")} is upgraded from a classic machine: stop it, and add version: 1`;
   }
 
   failures(): readonly string[] {

@@ -6,7 +6,6 @@ import { isDeepStrictEqual } from "node:util";
 import { DecodeError, decoding } from "../../core/bytes.js";
 import { withChecksums } from "../../runtime/api/checksums.js";
 import {
-  BATCH_FORMAT,
   EXECUTOR,
   type Executor,
   executorOf,
@@ -43,7 +42,7 @@ import { Leader } from "./leader.js";
 import { lendState, lentMachine } from "./lending.js";
 import { writableCopy } from "./migration.js";
 import { type Finish, runQuery } from "./query.js";
-import { type Header, IncomingState, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
+import { BATCH_FORMAT, type Header, IncomingState, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 import type { DefinedMachine } from "./types.js";
 
 const STALE_BASE = "the state changed before this command's changes were applied, so they were discarded: try again";

@@ -16,8 +16,6 @@ const MAX_BYTES = 1024 * 1024;
 export class Pipeline {
   /** The link of the next entry. */
   link: Link;
-  /** The newest format that its entries may have. */
-  readonly entryFormat: number;
   /** These two are valid from `catchUp` until an entry is applied. */
   readonly pending = new PendingTree();
   readonly staged: StagedBacklog;
@@ -32,8 +30,7 @@ export class Pipeline {
   #expiredBytes = 0;
   #isOpen = false;
 
-  constructor(applied: Applied, firstStamp: number, entryFormat: number) {
-    this.entryFormat = entryFormat;
+  constructor(applied: Applied, firstStamp: number) {
     this.#applied = applied;
     this.#discardedBefore = applied.discarded;
     this.#base = applied.header.stamp;

@@ -4,7 +4,6 @@
  */
 
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
-import { BATCH_FORMAT } from "../../runtime/api/executor.js";
 import { SNAPSHOT_PREFIX } from "../../runtime/api/versioned-data.js";
 import { StreamParser } from "../../runtime/group/snapshots/snapshot-body.js";
 import { type Capture, emptyLike, TOO_LARGE } from "../values/capture.js";
@@ -16,6 +15,9 @@ import { Backlog, type Item } from "./backlog.js";
 import { decodeChanges, decodeEffects, encodeChanges, encodeEffects, type Step } from "./entries.js";
 import { KeyTable, readKey, writeKey } from "./key-table.js";
 
+/** The entry format in which commands share an entry. */
+export const BATCH_FORMAT = 3;
+
 /** The replicated fields of a versioned machine, besides its state, timers, events and keys. */
 export interface Header {
   /** 0 until the initial or converted state has been logged. */
@@ -24,7 +26,7 @@ export interface Header {
   stamp: number;
   /** The index at which a classic state was converted, or 0. */
   convertedAt: number;
-  /** The newest entry format that an entry has required every member to support: 2 for moves, and 3 for batches. */
+  /** The newest format of an applied entry: 2 for moves, and 3 for batches. A leader of release 0.14.0 continues in it. */
   entryFormat: number;
 }
 

@@ -22,8 +22,6 @@ export type CommandArguments<Command> = Command extends (state: never, ...args: 
 
 /** The options of `defineMachine` for migrations, timers and events. */
 export interface VersioningOptions<State, Events> {
-  /** @internal Has no effect. Programs for release 0.13.0 pass it. */
-  readonly strict?: true | undefined;
   /**
    * Functions that change the state's shape, keyed by the version that they produce. Each takes effect once, when no voter with
    * older code is left, and commands run on the older code until then. A version without a migration leaves the state unchanged. Through `this`, a migration can also

@@ -14,7 +14,6 @@ import {
   encodeIdentity,
   encodeProbe,
   encodeRefused,
-  encodeRepeat,
   HandshakeReader,
   IDENTIFY,
   isProbe,
@@ -259,11 +258,6 @@ export class TcpListener {
     if (isProbe(envelope)) return this.#serveProbe(connection, envelope.body);
     if (objection === null && this.#context.handler.acceptsPeers?.() === false) return this.#drop(connection);
     if (envelope.isFollowed) return this.#dropNonPeer(connection, "it sent data before the handshake was complete");
-    const repeat = encodeRepeat(envelope);
-    if (repeat !== null) {
-      reader.reset();
-      return void socket.write(repeat);
-    }
     const opening = decoding(() => decodeOpening(envelope));
     if (!opening.ok) return this.#refuse(connection, opening.reason);
     const { hello, channel } = opening.value;

@@ -24,16 +24,11 @@ export function executorOf(machine: StateMachine): Executor | undefined {
   return (machine as WithExecutor)[EXECUTOR];
 }
 
-/** The entry format in which commands share an entry. */
-export const BATCH_FORMAT = 3;
-
-/** What a member announces about its code. Both numbers are 0 for a byte-level or classic state machine. */
+/** What a member announces about its code. */
 export interface CodeVersion {
   readonly version: number;
   /** The highest version to which this member lets the state be migrated. */
   readonly allowed: number;
-  /** The newest format of a versioned machine's log entries that this member can apply. Default: 1. */
-  readonly entryFormat?: number;
 }
 
 /** The status of a versioned state machine on one member. */
@@ -111,13 +106,11 @@ export interface LeaderContext {
   readonly name: string;
   /** True for a group of a host, which can be created in the middle of a deploy. */
   readonly isHosted?: boolean;
-  /** Present for an object, all of whose members run a release that has objects. */
+  /** Present for an object. */
   readonly objectName?: string | undefined;
   readonly maxEntryBytes: number;
   /** Once the entries of a batch have this size, its remaining commands are refused. */
   readonly maxBatchBytes?: number;
-  /** On a host: whether all hosts have given up the earlier release, which cannot apply batch entries. */
-  mayUseBatches?(): boolean;
   /** Absent where user code cannot stall anything, as in offline tools. */
   readonly slices?: UserCodeSlices;
   /** Absent where there are no elections. */
@@ -179,7 +172,7 @@ export interface Batch {
   readonly own: Iterable<Uint8Array | null>;
   /** What happens to waiting commands. `hold` keeps them waiting, because the state's version is changing. */
   readonly commands: "execute" | "hold";
-  /** Whether commands can share an entry. Otherwise each gets its own, and `Slot.session` must be null. */
+  /** Whether commands can share an entry. Until the first state is logged, each gets its own, and `Slot.session` must be null. */
   readonly hasSlots: boolean;
   /** Runs a command, and adds its outcome to the entries. Without a command, the slot has only its session's request. */
   add(command: Command | null, slot: Slot): void;

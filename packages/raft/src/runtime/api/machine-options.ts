@@ -24,7 +24,6 @@ const version: OptionRule = { values: wholeFrom(1, MAX_VERSION).values, accepts:
 const MACHINE_OPTIONS = {
   defineMachine: {
     version,
-    strict: { values: "true, because every machine is strict", accepts: (value) => value === true },
     timeLimitMs: orInfinity(wholeFrom(1, DAY_MS)),
     ...checkedLater([
       "initial",

@@ -21,7 +21,7 @@ export interface OutOfReach {
   /** The member's name. */
   readonly member: string;
   /**
-   * - `member`: it is down, runs an older release, or could not rewrite its log.
+   * - `member`: it is down, or could not rewrite its log.
    * - `replica`: it has failed, has no leader, is busy, or has left its group without deleting its data yet.
    * - `file`: it was set aside after damage or a recovery, and only an operator deletes it.
    * - `database`: the storage of an on-disk state machine.

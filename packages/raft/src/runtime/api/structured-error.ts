@@ -26,7 +26,7 @@ export type ErrorReason =
   | "groupNotFound"
   /** No group or object can be created until an operator adds hosts, removes groups or raises `maxGroups`. */
   | "clusterFull"
-  /** The call needs every member to be upgraded first: it has a `key`, or creates an object or a group with a long name. */
+  /** The leader runs release 0.14.0, and does not accept a `key` yet. Finish the upgrade. */
   | "upgradePending"
   /** A backup or a restore could not handle some groups. `value` lists them all, each with its `name` and `reason`. */
   | "groupsFailed"

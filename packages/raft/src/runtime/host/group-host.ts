@@ -36,7 +36,6 @@ import { HostRemoval } from "./departures/host-removal.js";
 import { MarkGuard } from "./departures/marks.js";
 import { Retirements } from "./departures/retirements.js";
 import { WaitingRemoval } from "./departures/waiting-removal.js";
-import { FormatGate } from "./format-gate.js";
 import { GroupCensus } from "./health/group-census.js";
 import { HostReadiness } from "./health/host-readiness.js";
 import { HostWarnings } from "./health/host-warnings.js";
@@ -59,6 +58,7 @@ import { GroupLocator } from "./locating/group-locator.js";
 import { GroupSurveys } from "./locating/group-surveys.js";
 import { knownGroup, locateByName } from "./locating/locate-call.js";
 import type { GroupLocation } from "./locating/location.js";
+import { MarkNotices } from "./mark-notices.js";
 import { lacksKind, nameOfObject } from "./objects/names.js";
 import { findObject } from "./objects/object-finder.js";
 import type { PlacementOptions } from "./placement/options.js";
@@ -109,7 +109,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly rebuilds: RebuildCalls;
   readonly transfers: Transfers;
   readonly backups: BackupCalls;
-  readonly formats: FormatGate;
+  readonly #markNotices: MarkNotices;
   readonly leaders: ConfirmedLeaders;
   readonly guard: MarkGuard;
   readonly farewell: Farewell;
@@ -149,7 +149,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
     const { clock, disk } = ports;
     const directory = (): Directory | null => this.#process.directory;
-    this.formats = new FormatGate(root, directory);
+    this.#markNotices = new MarkNotices(root);
     const phases = this.#phases;
     const markers = new RemovalMarkers(disk);
     const local = new LocalGroups({
@@ -197,21 +197,21 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const capacity = new Capacity(this, options.maxGroups);
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
     this.placer = placer;
-    this.#calls = new GroupCalls({ root, local, formats: this.formats, removals, confirmations, capacity, placer });
+    this.#calls = new GroupCalls({ root, local, removals, confirmations, capacity, placer });
     const newNode = (record: GroupRecord): Group => this.#newNode(record, true);
     const transfers = new Transfers(root, jobsOf({ root, local, phases, reserve, directory, newNode }));
     this.transfers = transfers;
-    this.backups = new BackupCalls(this, { root, formats: this.formats, calls: this.#calls, capacity, placer, transfers });
+    this.backups = new BackupCalls(this, { root, calls: this.#calls, capacity, placer, transfers });
     this.#rebuildSteps = new RebuildSteps({ root, local, phases, failureOf: (group) => this.#reconciler.failureOf(group) });
-    this.rebuilds = new RebuildCalls({ root, formats: this.formats, steps: this.#rebuildSteps });
+    this.rebuilds = new RebuildCalls({ root, steps: this.#rebuildSteps });
     this.#warnings = new HostWarnings(this);
   }
 
   /** Null until group 0 has started. The other parts exist before, because a program can already make calls that wait for it. */
   get #started(): StartedParts | null {
-    const { root, surveys, leaders, formats, farewell, placer } = this;
+    const { root, surveys, leaders, farewell, placer } = this;
     if (this.#startedParts !== null || !hasStarted(root)) return this.#startedParts;
-    const parts = { root, surveys, leaders, formats, farewell };
+    const parts = { root, surveys, leaders, farewell };
     const mustMove = (group: Group): boolean => placer.mover.mustMove(group);
     this.#startedParts = {
       removal: new HostRemoval(parts),
@@ -231,12 +231,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       purge: { idleData: () => this.#reconciler.idleData(), eraseNames: () => this.#reconciler.eraseNames() },
       stoppedGroups: () => this.#stoppedGroups(),
       onNote: (from, note) => this.#received(from, note),
-      holdsRootMessage: (from, message, deliver) => this.formats.holds(from, message, deliver),
-      refusalOf: (hello) => this.formats.refusalOf(hello),
       onRoutedNote: (from, note) => this.routing.received(from, note),
       onStrayMessage: (group, summoner) => this.#reconciler.onMessageFor(group, summoner),
       onConnected: (name) => {
-        this.formats.announceTo(name);
+        this.#markNotices.announceTo(name);
         this.#confirmations.announceTo(name);
         this.placer.announcements.connected(name);
       },
@@ -274,12 +272,11 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     if (note.kind === "removedThrough") this.#confirmations.received(from, note.index);
     else if (note.kind === "groupsStopped") this.#removals.received(from, note.reports);
     else if (note.kind === "leave" || note.kind === "idle") this.farewell.received(from, note);
-    else if (note.kind === "marked") this.formats.received(from);
     else if (note.kind === "placement") this.placer.announcements.received(from, note);
     else if (note.kind === "exclusionQuery" || note.kind === "excluded") this.#reconciler.exclusions.received(from, note);
     else if (note.kind === "rebuildQuery" || note.kind === "rebuildResponse") this.rebuilds.received(from, note);
     else if (note.kind === "transferRequest" || note.kind === "transferReply") this.transfers.received(from, note);
-    else this.surveys.received(from, note);
+    else if (note.kind !== "marked") this.surveys.received(from, note);
   }
 
   #warningsOfHost(): readonly string[] {
@@ -313,7 +310,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   #tick(): void {
     this.routing.tick();
     if (this.#local.isClosed) return;
-    this.formats.tick();
+    this.#markNotices.tick();
     this.placer.tick();
     const started = this.#started;
     if (started === null) return this.#readiness?.tick();

@@ -94,11 +94,11 @@ export function isHostDown(root: Root, id: MemberId): boolean {
   return id !== ownIdOf(root) && root.hostProcess.isDown(id);
 }
 
-/** Sends a note that release 0.13.0 does not know. It is dropped if that host runs that release, or is not connected. */
+/** The note is dropped if that host is not connected. */
 export function sendToHost({ hostProcess }: Root, to: MemberId, note: HostNote): void {
   const { peers } = hostProcess;
   const connection = peers.connectionTo(to, "main");
-  if (connection !== null && peers.speaks(connection, 15) && peers.send(connection, encodeNote(0, note))) hostProcess.flush();
+  if (connection !== null && peers.send(connection, encodeNote(0, note))) hostProcess.flush();
 }
 
 /** The duration of `count` election timeouts. */

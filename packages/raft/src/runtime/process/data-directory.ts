@@ -26,7 +26,7 @@ import { asError, OneByOne, perform, runTask, type Task, together } from "../tas
 import { checkNotBlocked } from "./block.js";
 import { adviceOnForeign } from "./foreign-directory.js";
 import { folderOf, snapshotFolderOf } from "./group-folders.js";
-import { type Identity, MARK, readIdentity, writeIdentity } from "./identity.js";
+import { HOST_MARK, type Identity, readIdentity, writeIdentity } from "./identity.js";
 
 export interface DirectoryOptions extends Omit<Ports, "transport">, Pick<LogOptions, "onPinned" | "passes"> {
   /** The incarnation that the directory must have. By default, a new directory gets a random one. */
@@ -94,9 +94,6 @@ export interface Directory {
   unclaimed(): readonly number[];
   /** Permanently drops a group from the log. The caller must remove the group's files first. */
   forgetGroup(group: number): void;
-  /** Whether the directory is durably marked against release 0.13.0 (host/format-gate.ts). */
-  readonly hasDepartureFormats: boolean;
-  markForDepartures(): Task<void>;
   readonly logPurge: LogPurge;
   /** Closing the directory waits for `body`. The first group must not have stopped. */
   whileLocked(body: () => Task<void>): Task<void>;
@@ -244,7 +241,7 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: FindO
   // The record of this node's membership may have become durable before the log did.
   const isDecided = hasHistory || owner.joined?.takenInAt != null;
   const joined = isDecided ? owner.joined : joins ? { takenInAt: null } : null;
-  const identity = { ...(others !== undefined && { mark: MARK.placement }), ...owner, joined, boot: owner.boot + 1 };
+  const identity: Identity = { ...owner, ...(others !== undefined && { mark: HOST_MARK }), joined, boot: owner.boot + 1 };
   try {
     yield* writeIdentity(disk, identity);
   } catch (error) {
@@ -262,7 +259,6 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
   const writes = new OneByOne();
   const nextRequestIds = new Map<number, number>();
   const { boot, founders, joined } = identity;
-  let hasDepartureFormats = identity.mark === MARK.departures;
   const note = (changed: Partial<Identity>, done: (error: Error | null) => void): void => {
     const next = { ...identity, ...changed };
     identity = next;
@@ -319,13 +315,6 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
             done();
           }),
       };
-    },
-    get hasDepartureFormats() {
-      return hasDepartureFormats;
-    },
-    *markForDepartures() {
-      yield* perform((done) => note({ mark: MARK.departures }, done));
-      hasDepartureFormats = true;
     },
     logPurge: log.purge,
     whileLocked: (body) => perform((done) => writes.run(body, done)),

@@ -40,8 +40,8 @@ export interface Identity extends Owner {
   readonly mark?: 1 | 2;
 }
 
-/** Every host has the first mark, because it may store a placement. host/format-gate.ts decides on the second. */
-export const MARK = { placement: 1, departures: 2 } as const;
+/** A host writes this mark whenever it starts. */
+export const HOST_MARK = 2;
 
 export const IDENTITY_PATH = "identity";
 const MAGIC = 0x44495551;
@@ -63,7 +63,7 @@ function encodeCopy({ boot, founders, joined, mark, ...owner }: Identity): Uint8
 }
 
 function decodeCopy(bytes: Uint8Array): Identity {
-  const { owner, added, format } = decodeOwnerBlock(bytes, MAGIC, "an identity file", FORMAT_VERSION + MARK.departures);
+  const { owner, added, format } = decodeOwnerBlock(bytes, MAGIC, "an identity file", FORMAT_VERSION + HOST_MARK);
   const boot = added.u64();
   const records = initialMemberRecords.read(added);
   const mark = (format - FORMAT_VERSION) as 0 | 1 | 2;

@@ -1,6 +1,5 @@
 /** What a host with many groups adds to its process. runtime/host implements it, and a standalone node has none of it. */
 
-import type { Message } from "../../core/message.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import type { PeerHello } from "../ports.js";
 import type { Task } from "../task.js";
@@ -48,10 +47,6 @@ export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   /** The numbers of the groups whose local replica has failed, been closed, or cannot be started. */
   readonly stoppedGroups?: () => readonly number[];
   readonly onNote?: (from: MemberId, note: HostNote) => void;
-  /** Returns true if it has taken this Raft message of group 0, to deliver it later or drop it. */
-  readonly holdsRootMessage?: (from: MemberId, message: Message, deliver: () => void) => boolean;
-  /** Why a peer of this cluster must not connect, or null. */
-  readonly refusalOf?: (hello: PeerHello) => string | null;
   readonly onRoutedNote?: (from: PeerHello, note: RoutedNote) => void;
   /** A Raft message has arrived for a group that does not run here, and was dropped. */
   readonly onStrayMessage?: (group: number, summoner: Summoner | null) => void;

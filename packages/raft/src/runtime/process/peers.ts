@@ -410,11 +410,6 @@ export class Peers {
     return this.#addressOf(this.#linkTo.get(id)?.name);
   }
 
-  /** Whether the peer is connected, and supports this protocol version. */
-  speaks(name: string, version: number): boolean {
-    return (this.#links.get(name)?.hello.version ?? 0) >= version;
-  }
-
   /** The name of the connection used for this member, or null if there is none. */
   connectionTo(to: MemberId, channel: Channel): string | null {
     const link = this.#linkTo.get(to);

@@ -60,10 +60,6 @@ export class Router {
       return this.#parts.onPurgeNote(memberOf(hello), decoded);
     if (decoded.kind === "founding") return bootstrap.received(hello, decoded.notice);
     if (decoded.kind === "peerLog" && decoded.group === GROUP) this.#notePriority(memberOf(hello), decoded.peerLog.priority);
-    if (decoded.kind === "message" && decoded.group === GROUP && manyGroups !== null) {
-      const deliver = (): void => groups.root?.received(hello, decoded);
-      if (manyGroups.holdsRootMessage?.(memberOf(hello), decoded.message, deliver) === true) return;
-    }
     groups.deliverNews(decoded.group);
     const group = groups.get(decoded.group);
     if (group !== undefined) return group.received(hello, decoded);

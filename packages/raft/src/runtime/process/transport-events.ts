@@ -4,7 +4,7 @@ import { isEveryAddress } from "../api/reachable-address.js";
 import { hexadecimal } from "../cluster-id.js";
 import { memberOf } from "../member-id.js";
 import type { Channel, Disk, Hello, Objection, PeerHello, TransportHandler } from "../ports.js";
-import { PROTOCOL_VERSIONS, UPGRADE_STEP } from "../wire/handshake.js";
+import { FEATURES, supports, UPGRADE_STEP } from "../wire/features.js";
 import { encodeNote } from "../wire/payload.js";
 import { blockCopy } from "./block.js";
 import type { Router, RouterParts } from "./router.js";
@@ -81,14 +81,12 @@ export class TransportEvents implements TransportHandler {
     const { options, peers, groups } = this.#parts;
     const { name, clusterId, version } = hello;
     // The built-in transport has already checked this. A custom one may report any version, or none.
-    if (!(version >= PROTOCOL_VERSIONS.min))
-      return `the transport reports peer protocol version ${version} for ${name}, but this node needs ${PROTOCOL_VERSIONS.min} or later: ${UPGRADE_STEP}. A custom transport must report the lower of the two members' PROTOCOL_VERSION`;
+    if (!supports(hello, "base"))
+      return `the transport reports peer protocol version ${version} for ${name}, but this node needs ${FEATURES.base} or later: ${UPGRADE_STEP}. A custom transport must report the lower of the two members' PROTOCOL_VERSION`;
     if (hexadecimal(clusterId) !== hexadecimal(this.#parts.clusterId))
       return `${name} belongs to another cluster (${hexadecimal(clusterId)}, this is ${hexadecimal(this.#parts.clusterId)}): the initial members, the cluster token or the use of leases differ; compare them on both nodes, and with leases also the election timeout`;
     if (name === options.id)
       return `a peer identifies itself as ${name}, which is this node's name: check that each node has its own name and address`;
-    const refusal = this.#parts.manyGroups?.refusalOf?.(hello) ?? null;
-    if (refusal !== null) return refusal;
     if (peers.hasRestarted(hello)) groups.restarted(memberOf(hello));
     return null;
   }

@@ -5,8 +5,7 @@
  *
  * This envelope and the text body of a refusal are fixed for all future versions, so that two nodes without a common version can
  * still report the mismatch. An opening's body uses the layout of the *lowest* version that its sender offers, and an acceptance
- * uses that of the chosen version. If that lowest version is one that the accepting node no longer speaks, it asks the dialing
- * node to repeat its opening in the chosen version.
+ * uses that of the chosen version. Versions 14 and 15 have the same layout, which matters because release 0.14.0 offers both.
  *
  * A handshake is at most 4 KiB, and is not trusted until its checksum has been verified. A problem is thrown as a `DecodeError`
  * whose message is a clause about the sender, such as "it chose …" or "its handshake is …".
@@ -17,6 +16,7 @@ import { decodeUtf8, encodeUtf8 } from "../../core/utf8.js";
 import { crc32c } from "../crc32c.js";
 import type { Channel, Hello, PeerHello } from "../ports.js";
 import { printable } from "../printable.js";
+import { FEATURES, UPGRADE_STEP } from "./features.js";
 import { big64, type Field, listOf, notEmpty, raw, struct, text, u64 } from "./fields.js";
 
 export interface VersionRange {
@@ -25,11 +25,9 @@ export interface VersionRange {
 }
 
 /** The newest version of the peer protocol that this release supports. Later releases may raise it. */
-export const PROTOCOL_VERSION: number = 15;
+export const PROTOCOL_VERSION: number = Math.max(...Object.values(FEATURES));
 /** The protocol versions that this build supports. */
-export const PROTOCOL_VERSIONS: VersionRange = { min: 14, max: PROTOCOL_VERSION };
-/** The remedy for a peer that is older than all of them. */
-export const UPGRADE_STEP = "upgrade every member to release 0.13.0 first, or stop all members and upgrade them together";
+export const PROTOCOL_VERSIONS: VersionRange = { min: FEATURES.base, max: PROTOCOL_VERSION };
 
 export const MAX_HANDSHAKE_BYTES = 4096;
 const MAX_REFUSAL_BYTES = 1024;
@@ -44,9 +42,7 @@ const ACCEPTED = 2;
 const REFUSED = 3;
 /** A discovery request or response (../discovery/probe.ts). The connection is closed after the response. */
 const PROBE = 4;
-/** Asks for another opening, in the version that this envelope names. */
-const REPEAT = 5;
-/** A refusal which tells the dialing node that it runs on a copy of a data directory. */
+/** A refusal which tells the dialing node that it runs on a copy of a data directory. Kind 5 is retired. */
 const COPY = 6;
 
 /** The body of the probe that asks a node for its hello. */
@@ -114,16 +110,6 @@ export function encodeOpening(channel: Channel, own: Hello, versions: VersionRan
 
 export function encodeAccepted(version: number, own: Hello): Uint8Array {
   return envelope(ACCEPTED, { min: version, max: version }, (body) => hello.write(body, own));
-}
-
-/**
- * Returns the request to repeat an opening whose layout is too old to read, although its sender also offers a supported version.
- * Release 0.13.0 opens every connection in the layout of version 5. Returns null for any other envelope.
- */
-export function encodeRepeat({ kind, versions }: Envelope): Uint8Array | null {
-  if (kind !== OPENING || versions.min >= PROTOCOL_VERSIONS.min || versions.max < PROTOCOL_VERSIONS.min) return null;
-  const version = Math.min(versions.max, PROTOCOL_VERSIONS.max);
-  return envelope(REPEAT, { min: version, max: version }, () => undefined);
 }
 
 export function encodeCopyRefusal(by: string, reason: string): Uint8Array {
@@ -205,11 +191,6 @@ export class HandshakeReader {
     if (this.#bytes[9] !== 0) throw new DecodeError(`its handshake has ${this.#bytes[9]} in a reserved byte that must be 0`);
     const isFollowed = this.length > whole || taken.length < chunk.length;
     return { kind: this.#view.getUint8(8), versions, body: this.#bytes.slice(HEADER_BYTES, end), isFollowed };
-  }
-
-  /** Prepares for the next handshake on the same connection. */
-  reset(): void {
-    this.length = 0;
   }
 
   /** Identifies common foreign protocols, so that the error can point to the misconfiguration. */

@@ -265,7 +265,7 @@ const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
   /** A ProposeRequest whose commands are requests of sessions. */
   ProposeSessionRequest: proposeRequest("session"),
   Quiesce: message("Quiesce", { lastLogIndex: u64, lastLogTerm: u64 }),
-  /** A ProposeRequest with `apart`, and a response with `counts`. They need protocol 15. */
+  /** A ProposeRequest with `apart`, and a response with `counts`. */
   ProposeSlotsRequest: {
     write(writer, request) {
       PROPOSED_TYPE.write(writer, request.entryType);

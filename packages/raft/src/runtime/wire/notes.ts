@@ -78,7 +78,7 @@ export type SurveyNote =
   | { readonly kind: "groupsQuery"; readonly requestId: number; readonly groups: readonly number[] }
   /**
    * Asks for the groups that the recipient leads, with all their members in place of the voters. It reports only leaders that were
-   * confirmed after it had applied this index of the list. Release 0.13.0 expects a revision of the placement, and confirms nothing.
+   * confirmed after it had applied this index of the list.
    */
   | { readonly kind: "leadersQuery"; readonly requestId: number; readonly revision: Index }
   /** Precedes a response. */
@@ -114,7 +114,7 @@ export interface PlacementNote {
   /** The sender's option: 0 and "" if it is not set. */
   readonly replicas: number;
   readonly zone: string;
-  /** True once its directory is durably marked against earlier releases. */
+  /** Always true. Release 0.14.0 places nothing on a host that sends false. */
   readonly isMarked: boolean;
   /** The revision of the placement for which the backlogs are complete, or 0. */
   readonly revision: Index;
@@ -219,7 +219,7 @@ export type HostNote =
   | ExclusionNote
   | RebuildNote
   | TransferNote
-  /** The sender's directory is marked against release 0.13.0 (host/format-gate.ts). */
+  /** The sender's directory is marked. Only release 0.14.0 acts on it (host/mark-notices.ts). */
   | { readonly kind: "marked" }
   /** The sender will never again serve a group that was removed at or before this index of the group list. */
   | { readonly kind: "removedThrough"; readonly index: Index };

@@ -16,7 +16,7 @@ export interface RoutedRequest {
   /** The group's number, which unlike its name is never reused. */
   readonly group: number;
   readonly operation: "command" | "query";
-  /** True for a command whose caller does not see its index, so that it can share an entry. It needs protocol 15. */
+  /** True for a command whose caller does not see its index, so that it can share an entry. */
   readonly hidesIndex?: boolean | undefined;
   readonly message: Uint8Array;
   readonly caller: string;

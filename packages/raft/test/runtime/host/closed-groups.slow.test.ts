@@ -2,7 +2,6 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { createHostApi } from "../../../src/runtime/facade/raft-host.js";
 import { submitChange, submitProposal, submitRead } from "../../../src/runtime/group/requests.js";
-import { FormatGate } from "../../../src/runtime/host/format-gate.js";
 import type { Survey } from "../../../src/runtime/host/locating/group-surveys.js";
 import type { GroupLocation } from "../../../src/runtime/host/locating/location.js";
 import type { RaftError } from "../../../src/runtime/index.js";
@@ -30,14 +29,6 @@ describe("a former member closes the group", () => {
     expect(() => world.result((done) => submitRead(node, "stale", 1000, done))).toThrow("not a member of the group");
     world.create("a", "g");
     expect([world.isOpen("a"), world.warnings("a")]).toEqual([false, ""]);
-  });
-
-  test("only with placement while a host may run release 0.13.0", () => {
-    vi.spyOn(FormatGate.prototype, "tick").mockReturnValue();
-    const world = new PlacedWorld("ab", null, false);
-    world.fillAndMove("a", "b");
-    world.run(30_000);
-    expect(world.isOpen("a")).toBe(true);
   });
 
   test("even if it was down during its removal", () => {

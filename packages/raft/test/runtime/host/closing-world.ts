@@ -86,7 +86,7 @@ export class MovingWorld extends RecoveryWorld {
   }
 }
 
-/** Former members keep their data, as they do while the group has no leader, or a host runs release 0.13.0. */
+/** Former members keep their data, as they do while the group has no leader. */
 export class PlacedWorld extends MovingWorld {
   constructor(...settings: ConstructorParameters<typeof MovingWorld>) {
     vi.spyOn(Exclusions.prototype, "tick").mockReturnValue();

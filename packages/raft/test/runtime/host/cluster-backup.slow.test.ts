@@ -311,16 +311,14 @@ describe("a restore", () => {
     expect(world.end(world.beginRestore("a")).restored).toBe(NAMES.length);
   });
 
-  test("changes nothing if a name exists, the groups do not fit, or a host runs release 0.13.0", () => {
+  test("changes nothing if a name exists, or the groups do not fit", () => {
     const existing = filled("a", ["A"]).with(BACKUP);
     expect(() => existing.end(existing.beginRestore("a"))).toThrow(
       expect.objectContaining({ reason: "groupExists", value: ["A"] }),
     );
     const small = new BackupWorld("a", "", { options: { maxGroups: 6 } }).with(BACKUP);
     expect(() => small.end(small.beginRestore("a"))).toThrow("maxGroups is 6");
-    const mixed = new BackupWorld("abc", "", { older: new Set("c") }).with(BACKUP);
-    expect(() => mixed.end(mixed.beginRestore("a"))).toThrow("once all hosts have run this release");
-    for (const world of [existing, small, mixed]) world.create("a", "new");
+    for (const world of [existing, small]) world.create("a", "new");
   });
 
   test("never overwrites a group that was created just before it opened", () => {

@@ -1,7 +1,10 @@
 /** A host pays only for the groups that have run on it, and never forgets a vote or poses as a replica. */
+
 import { describe, expect, test } from "vitest";
 import type { RaftNode } from "../../../src/index.js";
 import { hostTarget } from "../../../src/platform/control/targets.js";
+import { submitProposal } from "../../../src/runtime/group/requests.js";
+import { encodeRemove } from "../../../src/runtime/host/list/group-list.js";
 import { createNodeApi, encodeMessage } from "../../../src/runtime/index.js";
 import { encodeNote } from "../../../src/runtime/wire/payload.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
@@ -174,11 +177,12 @@ test("a host that cannot write a group's file does not count as its voter", () =
 });
 
 test.each(["a", "e"])("neither a stale message nor a lookup revives a removed group that last ran on %s", async (last) => {
-  // A removal in one step, which the replayed list lacks entirely.
-  const fleet = new Fleet("abcde", 1, { older: new Set("b") });
+  // A removal in one step, as earlier releases logged it, which the replayed list lacks entirely.
+  const fleet = new Fleet("abcde", 1);
   if (last === "e") fleet.move("a", "g0", { add: "e" });
   const { number } = fleet.node(last, "g0");
-  fleet.result((done) => fleet.at("a").host.remove("g0", {}, done));
+  fleet.result((done) => submitProposal(fleet.at("a").host.root, encodeRemove("g0"), undefined, done));
+  fleet.run(100);
   // All unsynced data is lost.
   for (const name of "abcde") fleet.losePower(name, Object.assign(new SeededRandom(1), { below: () => 0 }));
   fleet.start("e");

@@ -1,5 +1,8 @@
 /** The files of a group after its process exits during the group's creation or removal. */
+
 import { expect, it } from "vitest";
+import { submitProposal } from "../../../src/runtime/group/requests.js";
+import { encodeRemove } from "../../../src/runtime/host/list/group-list.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { VirtualHosts } from "./virtual-hosts.js";
 
@@ -46,7 +49,7 @@ it("a removed group never returns with an empty log, even if the group list is r
 
 /** Returns whether the group list at the process's next start predated the last removal, which is the usual case. */
 function removedByOlderList(seed: number): boolean {
-  const world = new VirtualHosts(three, { older: new Set("b"), seed });
+  const world = new VirtualHosts(three, { seed });
   world.create("a", "first");
   world.create("a", "second");
   world.create("a", "other");
@@ -56,9 +59,12 @@ function removedByOlderList(seed: number): boolean {
   const [first, second] = [`groups/${idOf("first")}.group`, `groups/${idOf("second")}.group`];
   // The second group is removed first, but its file stays until the first group's file is gone and the process exits.
   at.virtualDisk.before = (_kind, _path, renamedFrom) => (renamedFrom === second ? "EIO" : null);
-  remove(world, "a", "second");
+  // Earlier releases logged a removal as one entry.
+  const removeAtOnce = (name: string) =>
+    world.result((done) => submitProposal(world.at("a").host.root, encodeRemove(name), undefined, done));
+  removeAtOnce("second");
   world.run(500);
-  remove(world, "a", "first");
+  removeAtOnce("first");
   world.until("the first is gone", () => !at.virtualDisk.paths.includes(first) && !has(world, "c", "first"));
   // Write enough to start a new segment, whose header omits the group.
   for (let value = 0; value < 40; value += 1) world.write("a", "other", value, 3000);

@@ -10,7 +10,7 @@ import type { RaftError } from "../../../src/runtime/index.js";
 import { replaceFile } from "../../../src/runtime/log/replace-file.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { RecoveryWorld, upTo } from "./recovery-world.js";
-import { commandOf, Ledger, type VirtualHost, VirtualHosts, type VirtualHostsOptions } from "./virtual-hosts.js";
+import { commandOf, Ledger, type VirtualHost, type VirtualHostsOptions } from "./virtual-hosts.js";
 
 const SECRET = "a private complaint";
 const NAME = "ann@example.com";
@@ -381,16 +381,6 @@ describe("purge", () => {
     expect(world.holding(SECRET)).toEqual([]);
   });
 
-  test("names a host of release 0.13.0, and writes nothing that it could not read", () => {
-    const world = new VirtualHosts(["a", "b", "c"], { older: new Set("c") });
-    world.create("a", "g");
-    world.write("a", "g", 1);
-    const { host } = world.at("a");
-    const result = world.result<PurgeResult>((done) => host.root.hostProcess.purge(undefined, done));
-    expect(found(result)).toEqual([expect.stringMatching(/^c member it runs a release that cannot purge/)]);
-    expect([result.members, host.formats.isOpen]).toEqual([["a", "b"], false]);
-  });
-
   test("ends with its timeout or its member, and names those that have not finished", () => {
     const world = new World();
     world.supersede("g");
@@ -535,7 +525,7 @@ describe("objects", () => {
 
   test.each(["purge", "a day"])("%s removes a removed object, a deleted value and the result of an expired key", async (how) => {
     const world = new World({ ...SLOW, ...DEFAULT_LOG, objects: { user } });
-    world.until("the hosts are ready", () => world.hosts.every(({ host }) => host.formats.isOpen));
+    world.until("the hosts are ready", () => world.hosts.every(({ host }) => host.root.running !== null));
     const { objects } = createHostApi(world.at("a").host) as unknown as RaftHost<Ledger, { user: typeof user }>;
     const patient = { timeoutMs: HOUR_MS };
     for (const name of [NAME, "bob"]) await world.settle(objects.user(name, patient).add(SECRET));

@@ -1,7 +1,6 @@
 /** A failed replica is reported, and `rebuildReplica` replaces its data without stopping the group. */
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { submitChange } from "../../../src/runtime/group/requests.js";
-import { FormatGate } from "../../../src/runtime/host/format-gate.js";
 import type { RaftError } from "../../../src/runtime/index.js";
 import { namesOf } from "./placement/placed-hosts.js";
 import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
@@ -252,13 +251,6 @@ test("a rebuild is refused for the only voter, and in a group without a leader",
   world.node("a", "g").fail("a bug");
   expect(world.rebuild("a")).toMatchObject({ outcome: "not-executed", message: expect.stringContaining("has no leader") });
   expect(world.node("a", "g").tombstone).toBeNull();
-});
-
-test("a rebuild is refused while a host may run release 0.13.0", () => {
-  vi.spyOn(FormatGate.prototype, "tick").mockReturnValue();
-  const world = new World(false);
-  expect(world.rebuild("a")).toMatchObject({ code: "outdated", outcome: "not-executed" });
-  expectUnchanged(world);
 });
 
 test("a call that gives up during the check changes nothing afterwards", () => {

@@ -180,7 +180,7 @@ describe("a host", () => {
     fleet.until("the name is free", () => !listOn(fleet, "a").isTaken("g"), 3000);
   });
 
-  test("that has not opened its directory yet does not take the cluster for one with release 0.13.0", () => {
+  test("that has not opened its directory yet still waits for the group to stop", () => {
     const fleet = start();
     split(fleet, "de");
     fleet.kill("a");

@@ -13,15 +13,20 @@ import { commandOf, type VirtualHosts } from "./virtual-hosts.js";
 
 const REMOVED = { code: "closed", reason: "groupNotFound", value: "g0", retry: "never" };
 
-/** With a host of release 0.13.0, a removal frees its group at once, and only the confirmations protect the caller. */
-const MIXED = { older: new Set("b") };
+/** A forced removal frees its group at once, so that only the confirmations protect the caller. */
+const FORCED = { force: true };
 
 /** Returns the names of the hosts that did not confirm. */
-function remove(world: VirtualHosts, via: string, group: string, timeoutMs?: number): string {
+function remove(
+  world: VirtualHosts,
+  via: string,
+  group: string,
+  options: { timeoutMs?: number | undefined; force?: boolean } = {},
+): string {
   return world.result<string>((done) =>
     world
       .at(via)
-      .host.remove(group, { timeoutMs }, (error, _true, removed) =>
+      .host.remove(group, options, (error, _true, removed) =>
         done(error, removed?.unconfirmed.map((id) => id[0]).join("") ?? null),
       ),
   );
@@ -145,11 +150,11 @@ describe("removeGroup", () => {
   });
 
   test("does not wait for a host that is down, and warns about it once for many groups that may not have stopped", () => {
-    const fleet = new Fleet("abc", 10, MIXED);
+    const fleet = new Fleet("abc", 10);
     fleet.kill("c");
     fleet.run(3000);
     const before = fleet.now;
-    for (let index = 0; index < 10; index += 1) expect(remove(fleet, "a", `g${index}`)).toBe("c");
+    for (let index = 0; index < 10; index += 1) expect(remove(fleet, "a", `g${index}`, FORCED)).toBe("c");
     expect(fleet.now - before).toBeLessThan(0.5);
     fleet.run(2000);
     expect(warningsOn(fleet, "a").map((warning) => warning.split(" in time")[0])).toEqual([
@@ -165,15 +170,15 @@ describe("removeGroup", () => {
     const fleet = new Fleet("abc", 1);
     fleet.at("c").virtualDisk.before = (kind) => (kind === "rename" ? "EIO" : null);
     const before = fleet.now;
-    expect(remove(fleet, "a", "g0", timeoutMs)).toBe("c");
+    expect(remove(fleet, "a", "g0", { timeoutMs })).toBe("c");
     expect(fleet.now - before).toBeCloseTo(seconds, 1);
   });
 
   test("succeeds if it is aborted, or its host is closed, while it waits for confirmations", async () => {
-    const fleet = new Fleet("abc", 2, MIXED);
+    const fleet = new Fleet("abc", 2);
     fleet.at("c").virtualDisk.before = (kind) => (kind === "rename" ? "EIO" : null);
     const [host, abort, before] = [fleet.api("a"), new AbortController(), fleet.now];
-    const calls = [host.removeGroup("g0", { signal: abort.signal }), host.removeGroup("g1")];
+    const calls = [host.removeGroup("g0", { ...FORCED, signal: abort.signal }), host.removeGroup("g1", FORCED)];
     await fleet.pass(100);
     abort.abort();
     await expect(calls[0]).resolves.toBeUndefined();
@@ -185,7 +190,7 @@ describe("removeGroup", () => {
   });
 
   test("is confirmed on a new connection if the note could not be sent", () => {
-    const fleet = new Fleet("abc", 1, MIXED);
+    const fleet = new Fleet("abc", 1);
     const { host, virtualDisk } = fleet.at("c");
     // The call still waits for b while c reconnects.
     fleet.at("b").virtualDisk.before = (kind) => {
@@ -196,29 +201,29 @@ describe("removeGroup", () => {
       if (kind === "syncDirectory" && path === "groups") fleet.network.reset("c:7000", "a:7000");
       return null;
     };
-    expect([remove(fleet, "a", "g0"), host.find("g0")]).toEqual(["", null]);
+    expect([remove(fleet, "a", "g0", FORCED), host.find("g0")]).toEqual(["", null]);
   });
 
   test("binds a host that confirmed before it had written the group's file", () => {
-    const fleet = new Fleet("abc", 0, MIXED);
+    const fleet = new Fleet("abc", 0);
     const { virtualDisk } = fleet.at("c");
     virtualDisk.before = (kind, path) => (kind === "open" && path.endsWith(".group.tmp") ? "EIO" : null);
     fleet.create("a", "g", ["c"]);
-    expect(remove(fleet, "a", "g")).toBe("");
+    expect(remove(fleet, "a", "g", FORCED)).toBe("");
     for (const name of "abc") fleet.losePower(name, new SeededRandom(1));
     virtualDisk.before = null;
     fleet.start("c");
     fleet.run(5000);
-    expect(fleet.at("c").host.root.running?.runner.machine.find("g"), "the replayed list").toMatchObject({ name: "g" });
+    expect(fleet.at("c").host.root.running?.runner.machine.isTaken("g"), "the replayed list").toBe(true);
     expect([...fleet.at("c").host.groups]).toEqual([]);
   });
 
-  test("cannot stop a quorum that is cut off while a host runs release 0.13.0", () => {
-    const fleet = new Fleet("abc", 0, MIXED);
+  test("cannot stop a quorum that is cut off if it is forced", () => {
+    const fleet = new Fleet("abc", 0);
     fleet.create("c", "g", ["c"]);
     const heal = isolate(fleet, "c");
     fleet.run(3000);
-    expect(remove(fleet, "a", "g")).toBe("c");
+    expect(remove(fleet, "a", "g", FORCED)).toBe("c");
     fleet.write("c", "g", 1);
     const node = fleet.node("c", "g");
     heal();

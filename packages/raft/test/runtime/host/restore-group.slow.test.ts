@@ -5,15 +5,13 @@ import { describe, expect, test } from "vitest";
 import { NO_CONFIGURATION } from "../../../src/core/membership/configuration.js";
 import { encodeConfiguration } from "../../../src/core/membership/configuration-codec.js";
 import { RaftError } from "../../../src/runtime/api/errors.js";
-import type { Group } from "../../../src/runtime/group/group.js";
 import { submitChange, submitProposal } from "../../../src/runtime/group/requests.js";
 import { type ClientSession, openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
 import { relayCommand } from "../../../src/runtime/group/sessions/relay.js";
 import type { SavedState } from "../../../src/runtime/group/snapshots/backup-file.js";
 import { BodyReader } from "../../../src/runtime/group/snapshots/snapshot-body.js";
 import { encodeCreate } from "../../../src/runtime/host/list/group-list.js";
-import { awaitsRestore, standInId } from "../../../src/runtime/host/list/stand-in.js";
-import { memberId } from "../../../src/runtime/member-id.js";
+import { standInId } from "../../../src/runtime/host/list/stand-in.js";
 import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { snapshotFolderOf } from "../../../src/runtime/process/group-folders.js";
@@ -245,49 +243,27 @@ describe("a restore", () => {
     expect(world.values("a", "copy")).toEqual(upTo(3));
   });
 
-  test.each([
-    ["is untouched", {}, true],
-    ["awaits repair", { recovering: {} }, false],
-    ["has seen a term", { currentTerm: 1 }, false],
-    [
-      "is compacted",
-      {
-        lastLogIndex: 4,
-        snapshot: { lastIncludedIndex: 4, lastIncludedTerm: 0 },
-        configuration: { voters: [memberId("a", 7n)] },
-      },
-      false,
-    ],
-    ["has an entry", { lastLogIndex: 1, configuration: { voters: [memberId("", 7n)] } }, false],
-  ])("counts as unfinished only if the group is untouched: it %s", (_title, differences, expected) => {
-    const snapshot = { lastIncludedIndex: 0, lastIncludedTerm: 0 };
-    const raft = { recovering: null, lastLogIndex: 0, currentTerm: 0, snapshot, ...differences };
-    const group = { isUp: true, founding: { voters: [memberId("", 7n)] }, storage: { incarnation: 7n }, running: { raft } };
-    expect(awaitsRestore(group as unknown as Group)).toBe(expected);
-    const onAnotherHost = { ...group, storage: { incarnation: 8n } };
-    expect(awaitsRestore(onAnotherHost as unknown as Group)).toBe(false);
-  });
-
   /** Creates the empty group with which release 0.13.0 began a restore. */
-  function unfinished() {
+  function unfinished(ms = 30_000) {
     const { world, backup } = start();
     const { root } = world.at("a").host;
     const id = standInId(root.storage?.incarnation ?? 0n);
     const founding = { ...NO_CONFIGURATION, voters: [id], members: [{ id, name: "a", address: world.at("a").address }] };
     world.result((done) => submitProposal(root, encodeCreate("copy", founding), undefined, done));
-    world.run(30_000);
-    return { world, backup, root, founding };
+    world.run(ms);
+    return { world, backup, founding };
   }
 
-  test("replaces the empty group of a restore that release 0.13.0 has not finished", () => {
-    const { world, backup, root } = unfinished();
-    expect(root.status().warnings.join()).toContain("repeat host.restoreGroup");
-    world.restore("a", "copy", backup);
+  test.each(["replaced", "removed"])("that release 0.13.0 has not finished leaves a group that can be %s", (how) => {
+    const { world, backup } = unfinished();
+    expect(() => world.restore("a", "copy", backup)).toThrow(expect.objectContaining({ reason: "groupExists" }));
+    if (how === "removed") world.result((done) => world.at("a").host.remove("copy", {}, done));
+    world.restore("a", "copy", backup, how === "replaced" ? { replace: true, force: true } : {});
     expect(world.values("a", "copy")).toEqual(upTo(2));
   });
 
   test("of which release 0.13.0 has stored only the snapshot is not backed up", () => {
-    const { world, backup, founding } = unfinished();
+    const { world, backup, founding } = unfinished(1000);
     const { position, body } = present(backup.snapshot ?? undefined, "a snapshot");
     const metadata = { lastIncludedIndex: position.index, lastIncludedTerm: position.term, configurationIndex: 0 };
     const { files } = world.node("a", "copy").storage ?? expect.unreachable();

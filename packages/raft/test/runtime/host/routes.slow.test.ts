@@ -224,10 +224,18 @@ describe("a call", () => {
     world.at(world.leader()).clock.pause();
     const failed = vi.fn<(error: unknown) => void>();
     world.shop("e", "g0", timeoutMs).order("rocket").catch(failed);
-    await world.pass(timeoutMs - 20);
+    // `pass` can overshoot if a cancelled timer precedes the end of a step.
+    const { clock } = world.at("e");
+    const passExactly = async (ms: number): Promise<void> => {
+      const timer = vi.fn<() => void>();
+      clock.setTimer(clock.now() + 1000 * ms, timer);
+      world.until("the time has passed", () => timer.mock.calls.length > 0);
+      await new Promise(setImmediate);
+    };
+    await passExactly(timeoutMs - 20);
     expect(failed).not.toHaveBeenCalled();
     // A host rounds its timers up by at most an eighth of a heartbeat interval.
-    await world.pass(40);
+    await passExactly(40);
     expect(failed.mock.calls).toMatchObject([[{ code: "timeout", outcome: "unknown" }]]);
   });
 

@@ -3,7 +3,6 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import type { StateMachine } from "../../../src/runtime/api/state-machine.js";
 import { submitChange, submitProposal } from "../../../src/runtime/group/requests.js";
 import { StateLoader } from "../../../src/runtime/group/state-loader.js";
-import { FormatGate } from "../../../src/runtime/host/format-gate.js";
 import { Exclusions } from "../../../src/runtime/host/lifecycle/exclusions.js";
 import { reportOf } from "../../../src/runtime/host/locating/group-reports.js";
 import { LocalReplicas, type Reply, Serving } from "../../../src/runtime/host/routing/local-replicas.js";
@@ -222,8 +221,8 @@ describe("nothing is deleted", () => {
     world.awaitDeleted("a");
   });
 
-  test("while a host may run release 0.13.0, whose closed groups are deleted afterwards", () => {
-    const gate = vi.spyOn(FormatGate.prototype, "tick").mockReturnValue();
+  test("until a closed group is confirmed, even across a restart", () => {
+    const gate = vi.spyOn(Exclusions.prototype, "tick").mockReturnValue();
     const world = new MovingWorld("ab");
     world.fillAndMove("a", "b");
     expectKept(world);

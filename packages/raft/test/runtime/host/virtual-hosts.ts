@@ -69,8 +69,6 @@ export interface VirtualHostsOptions {
   readonly standby?: readonly string[];
   readonly options?: Partial<RaftHostOptions<Ledger>>;
   readonly each?: (host: string) => Partial<RaftHostOptions<Ledger>>;
-  /** The hosts that negotiate the protocol of release 0.13.0 when they connect, although they run this code. */
-  readonly older?: ReadonlySet<string>;
   /** Every command that any node applies, across restarts. */
   readonly applied?: (host: string, group: number, index: Index, command: number) => void;
   /** Every outgoing payload, with the addresses of its sender and its receiver. */
@@ -141,13 +139,6 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
 
   /** Raft messages may be dropped individually. Other payloads are lost only with their connection. */
   #watch({ name, address }: VirtualHost, transport: WatchedTransport<string>): void {
-    const start = transport.start.bind(transport);
-    transport.start = (handler) => {
-      const [greet, { older }] = [handler.greet.bind(handler), this.#settings];
-      handler.greet = (hello, side) =>
-        greet(older?.has(name) === true || older?.has(hello.name) === true ? Object.assign(hello, { version: 14 }) : hello, side);
-      start(handler);
-    };
     transport.send = (peer, channel, payload) => {
       const decoded = decodePayload(payload);
       const note = decoded.ok && decoded.kind === "message" ? decoded.message.type : null;

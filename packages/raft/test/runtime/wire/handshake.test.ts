@@ -9,7 +9,6 @@ import {
   encodeAccepted,
   encodeOpening,
   encodeRefused,
-  encodeRepeat,
   HandshakeReader,
   MAX_HANDSHAKE_BYTES,
   PROTOCOL_VERSIONS,
@@ -130,12 +129,12 @@ describe("the handshake", () => {
       boot: Number.MAX_SAFE_INTEGER,
       founders: [],
     };
-    expect(decodeResponse(envelopeOf(encodeAccepted(14, other)))).toEqual({
+    expect(decodeResponse(envelopeOf(encodeAccepted(15, other)))).toEqual({
       ...other,
       address: "",
       zone: "",
       processId: 0n,
-      version: 14,
+      version: 15,
     });
     expect(() => decodeResponse(envelopeOf(encodeRefused("not now")))).toThrow("it rejected this node: not now");
   });
@@ -171,17 +170,8 @@ describe("versions", () => {
   test("a caller that supports only newer versions gets a readable rejection, whatever its body", () => {
     expect(opening(envelope(1, 97, 99, Uint8Array.of(1, 2, 3)))).toEqual({
       ok: false,
-      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 14 to 15: upgrade this node first",
+      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 15: upgrade this node first",
     });
-  });
-
-  test("only an opening that offers both a version that is too old and a supported one is repeated", () => {
-    const repeated = (min: number, max: number, kind = 1) => {
-      const request = encodeRepeat(envelopeOf(envelope(kind, min, max, Uint8Array.of(1, 2, 3))));
-      return request && envelopeOf(request).versions;
-    };
-    expect([repeated(5, 14), repeated(5, 99)]).toEqual([14, 15].map((version) => ({ min: version, max: version })));
-    expect([repeated(5, 13), repeated(14, 14), repeated(14, 99), repeated(5, 14, 2)]).toEqual([null, null, null, null]);
   });
 
   test("the highest common version is chosen", () => {
@@ -218,8 +208,8 @@ describe("rejections", () => {
   });
 
   test("a reason that is not valid text, or is too long, is rejected", () => {
-    expect(reported(envelope(3, 14, 14, Uint8Array.of(0xff)))).toContain("is malformed");
-    expect(reported(envelope(3, 14, 14, new Uint8Array(1025).fill(97)))).toContain("is malformed");
+    expect(reported(envelope(3, 15, 15, Uint8Array.of(0xff)))).toContain("is malformed");
+    expect(reported(envelope(3, 15, 15, new Uint8Array(1025).fill(97)))).toContain("is malformed");
   });
 });
 
@@ -286,7 +276,7 @@ describe("invalid input", () => {
   ])("a body with %s is rejected, and the caller is told why", (_, change) => {
     const body = envelopeOf(encodeOpening("main", HELLO)).body;
     const reason = expect.stringContaining("is malformed");
-    expect(opening(envelope(1, 14, 14, change(body)))).toMatchObject({ ok: false, reason });
+    expect(opening(envelope(1, 15, 15, change(body)))).toMatchObject({ ok: false, reason });
   });
 
   test("every flipped bit is detected", () => {
@@ -302,7 +292,7 @@ describe("invalid input", () => {
     const good = envelopeOf(encodeOpening("main", HELLO)).body;
     for (let round = 0; round < 5000; round += 1) {
       const body = round % 2 === 0 ? randomBytes(random, random() % 100) : flipBit(good, random() % (good.length * 8));
-      const whole = envelope(1 + (random() % 3), 14, 14, body);
+      const whole = envelope(1 + (random() % 3), 15, 15, body);
       for (const read of [opening(whole), answer(whole)]) if (!read.ok) expect(read.reason).toMatch(/^(its?|the caller('s)?) /);
     }
   });

@@ -66,8 +66,6 @@ export class RandomHosts {
   /** Follows up on a removal that has just finished, outside any node's turn. */
   #afterRemoval: (() => void) | null = null;
 
-  /** With a host of release 0.13.0, a removal does not wait for its group to stop. */
-  readonly #isMixed: boolean;
   /** The highest `lastRemoval` that `#checkFreed` has seen. */
   #lastRemoval = 0;
   readonly #freed = new Set<number>();
@@ -79,10 +77,8 @@ export class RandomHosts {
     this.#names = hosts;
     this.#random = random;
     this.#gone = new Map(hosts.map((name) => [name, new Set()]));
-    this.#isMixed = seed % 7 === 0;
     this.world = new VirtualHosts(hosts, {
       seed,
-      older: new Set(this.#isMixed ? "c" : ""),
       ledger: QueriedLedger,
       options: {
         snapshotLogEntries: 5 + random.below(40),
@@ -137,7 +133,6 @@ export class RandomHosts {
     const { world } = this;
     const random = this.#random;
     world.until("the cluster is bootstrapped", () => world.hosts.every(({ host }) => host.root.running !== null), 60_000);
-    world.until("the hosts are marked", () => this.#isMixed || world.hosts.every(({ host }) => host.formats.isOpen));
     for (const step of this.#plan.steps) {
       this.#runTo(step.atMs);
       this.#take(step, new SeededRandom(this.#plan.seed, FIRST_STEP_STREAM + step.number));
@@ -166,7 +161,6 @@ export class RandomHosts {
   }
 
   #listWithNews(): GroupList | undefined {
-    if (this.#isMixed) return undefined;
     const lists = this.world.hosts.map(({ host }) => host.root.running?.runner.machine);
     return lists.find((list) => list !== undefined && list.lastRemoval > this.#lastRemoval);
   }

@@ -188,10 +188,10 @@ test.each(seeds)(
   },
 );
 
-test("a leader with peer protocol 14, which cannot say that it is closing, does not get the leadership back", async () => {
+test("a leader that is closing does not get the leadership back", async () => {
   let others = withNotes;
   const each = (host: string) => ({ stateMachine: (host === "a" ? withNotes : others) as never });
-  const fleet = new Fleet("abc", 1, { each, older: new Set(["a"]) });
+  const fleet = new Fleet("abc", 1, { each });
   const nodeOn = (host: string) => fleet.api(host).group("g0") as RaftNode<ReturnType<Release>>;
   fleet.transfer("a", "g0", "a");
   others = cents;

@@ -168,7 +168,7 @@ export class ProposalDispatcher {
     const requestId = newRequestId();
     const batch = this.#admission.take(requestId, BATCH_COUNT, this.#admission.window.batchBytes, now);
     const commands = batch.map((proposal) => bytesOf(proposal.command));
-    const apart = leaderId !== null && execution?.knowsSlots(leaderId) === true ? revealing(batch) : undefined;
+    const apart = execution === null ? undefined : revealing(batch);
     if (leaderId === null || !raft.forward(now, requestId, commands, batch[0]?.entryType, apart)) {
       this.#handleOutcome(requestId, batch, { refusal: "notLeader" });
       return false;

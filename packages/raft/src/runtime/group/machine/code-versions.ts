@@ -7,15 +7,10 @@
  */
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId, Term } from "../../../core/types.js";
-import { BATCH_FORMAT, type CodeVersion, type Executor, pendingMigration } from "../../api/executor.js";
+import { type CodeVersion, type Executor, pendingMigration } from "../../api/executor.js";
 import type { MigrationFailure } from "../../wire/notes.js";
 import { encodeNote, MAX_FAILURE_CHARACTERS } from "../../wire/payload.js";
-import type { GroupContext, GroupPeers } from "../context.js";
-
-/** The peer protocol version that added batch entries. Every supported version before it can apply entry format 2. */
-export const BATCH_PROTOCOL = 15;
-/** The peer protocol version that added the notes `replicaClosing` and `migrationFailed`. */
-const DEPLOY_NOTES = 15;
+import type { GroupContext } from "../context.js";
 
 type Context = Pick<GroupContext, "clock" | "hostProcess" | "isClosing" | "number" | "options">;
 
@@ -28,7 +23,6 @@ export class CodeVersions {
   readonly #announced = new Map<MemberId, { readonly boot: number; readonly code: CodeVersion | null }>();
   #sentTerm = 0;
   #sentAt = 0;
-  #lastLeader: MemberId | null = null;
   #toldOfClosing: Set<MemberId> | null = null;
   #failure: (MigrationFailure & { readonly term: Term }) | null = null;
 
@@ -36,7 +30,7 @@ export class CodeVersions {
     this.#group = group;
     this.#raft = raft;
     this.#executor = executor;
-    this.#own = { ...executor().code, entryFormat: BATCH_FORMAT };
+    this.#own = executor().code;
   }
 
   /** Sends the announcement ahead of a message to the leader. It is repeated, because a lost connection may drop it. */
@@ -47,8 +41,7 @@ export class CodeVersions {
     const { clock, options } = this.#group;
     const now = clock.now();
     if (currentTerm === this.#sentTerm && now - this.#sentAt < options.electionTimeoutMs * 1000) return;
-    this.#lastLeader = to;
-    if (!this.#send(to, { kind: "codeVersion", code: this.#own }, 0)) return;
+    if (!this.#send(to, { kind: "codeVersion", code: this.#own })) return;
     this.#sentTerm = currentTerm;
     this.#sentAt = now;
   }
@@ -56,14 +49,14 @@ export class CodeVersions {
   /** Any member may be the next leader, and must then not hand its leadership back. */
   #announceClosing(to: MemberId): void {
     this.#toldOfClosing ??= new Set();
-    if (!this.#toldOfClosing.has(to) && this.#send(to, { kind: "replicaClosing" }, DEPLOY_NOTES)) this.#toldOfClosing.add(to);
+    if (!this.#toldOfClosing.has(to) && this.#send(to, { kind: "replicaClosing" })) this.#toldOfClosing.add(to);
   }
 
-  #send(to: MemberId, note: Parameters<typeof encodeNote>[1], protocolVersion: number): boolean {
+  #send(to: MemberId, note: Parameters<typeof encodeNote>[1]): boolean {
     const { hostProcess, number } = this.#group;
     const { peers } = hostProcess;
     const connection = peers.connectionTo(to, "main");
-    return connection !== null && peers.speaks(connection, protocolVersion) && peers.send(connection, encodeNote(number, note));
+    return connection !== null && peers.send(connection, encodeNote(number, note));
   }
 
   /** `code` is null if the member is closing. */
@@ -85,25 +78,13 @@ export class CodeVersions {
     if (member === this.#raft.id) return this.#own;
     const hello = this.#group.hostProcess.peers.helloOf(member);
     const known = this.#announced.get(member);
-    return hello !== null && known?.boot === hello.boot && known.code !== null
-      ? { ...known.code, entryFormat: this.knowsBatches(member) ? BATCH_FORMAT : 2 }
-      : null;
-  }
-
-  knowsBatches(member: MemberId): boolean {
-    return speaksTo(this.#group.hostProcess.peers, member, BATCH_PROTOCOL);
+    return hello !== null && known?.boot === hello.boot ? known.code : null;
   }
 
   /** Whether the member has announced that it is closing, and has not been seen to start again. */
   isClosing(member: MemberId): boolean {
     const known = this.#announced.get(member);
     return known?.code === null && known.boot === (this.#group.hostProcess.peers.helloOf(member)?.boot ?? known.boot);
-  }
-
-  /** True for the previous leader if its protocol version cannot say whether it has handed over in order to close. */
-  mayBeClosing(member: MemberId): boolean {
-    const { peers } = this.#group.hostProcess;
-    return member === this.#lastLeader && !speaksTo(peers, member, DEPLOY_NOTES);
   }
 
   /** Whether the member is closing, outdated or ahead. Code that is newer than this member's may have any migration. */
@@ -142,11 +123,6 @@ export class CodeVersions {
 
   #sendFailure(to: MemberId): void {
     const failure = this.#failure;
-    if (failure !== null && this.migrationFailure !== null) this.#send(to, { kind: "migrationFailed", failure }, DEPLOY_NOTES);
+    if (failure !== null && this.migrationFailure !== null) this.#send(to, { kind: "migrationFailed", failure });
   }
-}
-
-/** Whether the member is connected, and supports this protocol version. */
-export function speaksTo(peers: Pick<GroupPeers, "connectionTo" | "speaks">, member: MemberId, version: number): boolean {
-  return peers.speaks(peers.connectionTo(member, "main") ?? "", version);
 }

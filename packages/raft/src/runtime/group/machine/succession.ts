@@ -85,7 +85,7 @@ export class Succession {
     this.#countFailure();
     const announcementsEnd = since + this.#electionMicros;
     const isEarly = now < announcementsEnd;
-    const { successors, hasUnknown } = this.#survey(executor, now, isEarly);
+    const { successors, hasUnknown } = this.#survey(executor, now);
     const isAhead = (id: MemberId): boolean =>
       !versions.isClosing(id) && (versions.of(id)?.allowed ?? 0) >= executor.nextMigration;
     const decision = decideSuccession({
@@ -115,7 +115,7 @@ export class Succession {
   }
 
   /** The voters that can run commands on the state, best first, and whether any other might turn out to be one. */
-  #survey(executor: Executor, now: Micros, isEarly: boolean): { readonly successors: MemberId[]; readonly hasUnknown: boolean } {
+  #survey(executor: Executor, now: Micros): { readonly successors: MemberId[]; readonly hasUnknown: boolean } {
     const { raft, versions } = this.#parts;
     const { stateVersion } = executor.status();
     // An outdated member does not know the later migrations, and any voter that is not outdated is better.
@@ -128,7 +128,7 @@ export class Succession {
       if (progress === undefined || versions.isClosing(id)) continue;
       if (code !== null && (code.version < stateVersion || code.allowed >= tooNew)) continue;
       const isRecovering = now - progress.recoveringAt < this.#electionMicros;
-      if (code === null || progress.unreachable || isRecovering || (isEarly && versions.mayBeClosing(id))) hasUnknown = true;
+      if (code === null || progress.unreachable || isRecovering) hasUnknown = true;
       else successors.push(id);
     }
     return { successors, hasUnknown };

@@ -18,8 +18,6 @@ import { memberName } from "../../member-id.js";
 import { encodeNote } from "../../wire/payload.js";
 import type { GroupContext } from "../context.js";
 
-/** The first version of the peer protocol with the notes. An older member can neither force a change nor read the refusal. */
-const NOTES_VERSION = 15;
 /** Each `forceChange` note directly precedes its request, so only a few are ever remembered at once. */
 const MAX_FORCED = 64;
 
@@ -68,21 +66,15 @@ export class GrowthGuard {
   /** Returns true if it has refused the request, which must then not reach the core. */
   intercept(from: MemberId, { requestId, change }: ChangeRequest): boolean {
     const isForced = this.#forced.some((each) => each.from === from && each.requestId === requestId);
-    if (isForced || !this.refuses(change) || this.#isOlder(from)) return false;
+    if (isForced || !this.refuses(change)) return false;
     this.#send(from, "joinRequired", requestId);
     this.#group.hostProcess.flush();
     return true;
   }
 
-  #isOlder(member: MemberId): boolean {
-    const { peers } = this.#group.hostProcess;
-    const connection = peers.connectionTo(member, "main");
-    return connection !== null && !peers.speaks(connection, NOTES_VERSION);
-  }
-
   #send(to: MemberId, kind: "forceChange" | "joinRequired", requestId: number): void {
     const { peers } = this.#group.hostProcess;
     const connection = peers.connectionTo(to, "main");
-    if (connection !== null && !this.#isOlder(to)) peers.send(connection, encodeNote(GROUP, { kind, requestId }));
+    if (connection !== null) peers.send(connection, encodeNote(GROUP, { kind, requestId }));
   }
 }

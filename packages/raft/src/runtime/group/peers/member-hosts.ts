@@ -11,9 +11,6 @@ type Monitor = Pick<ProcessServices, "handledThrough" | "heardAt" | "isDown" | "
  */
 type Trouble = "notRunning" | "campaigning";
 
-/** A follower of release 0.13.0 would campaign while its response waits for its disk. */
-const BACKLOG_VERSION = 15;
-
 export class MemberHosts implements HostMonitor {
   readonly #process: Monitor;
   readonly #group: Required<Pick<HostMonitor, "mayChangeVoters">>;
@@ -43,7 +40,7 @@ export class MemberHosts implements HostMonitor {
   }
 
   hasBacklog(member: MemberId, sentAt: Micros): boolean {
-    return this.handledThrough(member) < sentAt && (this.#process.peers.helloOf(member)?.version ?? 0) >= BACKLOG_VERSION;
+    return this.handledThrough(member) < sentAt && this.#process.peers.helloOf(member) !== null;
   }
 
   noteTrouble(member: MemberId, trouble: Trouble): void {

@@ -17,7 +17,7 @@ import { big64, raw, struct, text, u64 } from "../../wire/fields.js";
 import { BodyReader, StreamParser } from "./snapshot-body.js";
 
 const BACKUP_FORMAT = 1;
-/** The header ends with the kind. Only objects use it, so release 0.13.0 can read the backups of all other groups. */
+/** The header ends with the kind. Only objects use it. */
 const OBJECT_FORMAT = 2;
 const MAGIC = "QuorateBackup";
 const HEADER_BYTES = 9;

@@ -24,7 +24,6 @@ import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";
 import { refused } from "../list/group-calls.js";
 import type { GroupList } from "../list/group-list.js";
 import { encodeCancelRestore, encodeFinishRestore, encodeOpenRestore } from "../list/reservations.js";
-import { awaitsRestore } from "../list/stand-in.js";
 import type { GroupLocator } from "../locating/group-locator.js";
 import type { GroupLocation } from "../locating/location.js";
 import { BackupRun, type BackupSubject, type ClusterBackup } from "./cluster-backup.js";
@@ -316,13 +315,10 @@ export class BackupCalls {
     this.#checkRunnable(backup);
     const list = yield* this.#restorer.prepare(run);
     const [old, force] = [list.find(name), options.force === true];
-    // Release 0.13.0 leaves an empty group behind if its restore is interrupted.
-    const node = old === null ? undefined : this.#host.nodeOf(old.group);
-    const mayReplace = options.replace === true || (node !== undefined && awaitsRestore(node));
+    const mayReplace = options.replace === true;
     if (old !== null && !(mayReplace && old.kind === backup.kind)) throw groupExists(name, { mayReplace, part: null });
     const waiting = list.reservations.find(name)?.record.founding.voters;
-    const voters =
-      options.replace !== true ? [] : old === null ? (waiting ?? []).map(memberName) : yield* this.#votersOf(run, old, force);
+    const voters = !mayReplace ? [] : old === null ? (waiting ?? []).map(memberName) : yield* this.#votersOf(run, old, force);
     const wanted = { part: null, mayReplace, force, members: this.#ifAllAreHosts(voters) ?? this.#ifAllAreHosts(members) };
     const record = (yield* this.#restorer.restore(run, backup, wanted)) as GroupRecord;
     yield* this.#restorer.awaitService(run, record);

@@ -11,7 +11,6 @@ import { notExecuted, unknownOutcome } from "../../group/outcomes.js";
 import { submitProposal, submitRead } from "../../group/requests.js";
 import type { Fill } from "../../process/backup-io.js";
 import { asError, type Task, together } from "../../task.js";
-import type { FormatGate } from "../format-gate.js";
 import { electionTimeouts, hostsOf, hostsText, isHostDown, listOf, ownIdOf, type Root, started } from "../host-view.js";
 import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";
 import type { Capacity } from "../list/capacity.js";
@@ -31,7 +30,6 @@ const MAX_PROPOSALS = 3;
 
 export interface RestorerParts {
   readonly root: Root;
-  readonly formats: FormatGate;
   readonly calls: Pick<GroupCalls<StateMachine>, "finishRemoval" | "initialConfigurationOf">;
   readonly capacity: Capacity;
   readonly placer: Placer;
@@ -65,19 +63,10 @@ export class GroupRestorer {
 
   /** Brings the hosts and the list up to date. Throws if this host cannot restore groups. */
   *prepare(run: Run): Task<GroupList> {
-    const { root, formats, placer } = this.#parts;
+    const { root, placer } = this.#parts;
     yield* run.wait((done) => submitRead(root, "linearizable", undefined, done));
     const own = started(root).running.raft.id;
     if (!hostsOf(root).includes(own)) throw refused("unknownMember", "this host is not a member: add it first");
-    if (!(yield* formats.open()))
-      throw new RaftError(
-        "outdated",
-        "groups can be restored only once all hosts have run this release: upgrade and start them",
-        {
-          outcome: "not-executed",
-          retry: "now",
-        },
-      );
     if (placer.isOn) yield* placer.recorded(own);
     return listOf(started(root));
   }

@@ -11,7 +11,6 @@ import { memberName } from "../../member-id.js";
 import { perform, runTask, type Task } from "../../task.js";
 import type { TransferJob, TransferNote, TransferReply, TransferRequest } from "../../wire/notes.js";
 import { encodeNote } from "../../wire/payload.js";
-import { DEPARTURE_PROTOCOL } from "../format-gate.js";
 import { electionTimeouts, isHostDown, ownIdOf, type Root, started } from "../host-view.js";
 import { Cancellation } from "./cancellation.js";
 
@@ -102,12 +101,8 @@ export class Transfers {
   }
 
   #obstacleOf(host: MemberId): string | null {
-    const { peers } = this.#root.hostProcess;
-    const name = memberName(host);
     if (this.#isClosed) return "this host is closing";
-    if (isHostDown(this.#root, host)) return `${name} is down: start it`;
-    const connection = peers.connectionTo(host, "main");
-    return connection === null || peers.speaks(connection, DEPARTURE_PROTOCOL) ? null : `${name} runs release 0.13.0: upgrade it`;
+    return isHostDown(this.#root, host) ? `${memberName(host)} is down: start it` : null;
   }
 
   received(from: MemberId, note: TransferNote): void {

@@ -8,7 +8,6 @@ import type { MemberId, Micros } from "../../../core/types.js";
 import type { Task } from "../../task.js";
 import type { FarewellNote } from "../../wire/notes.js";
 import { encodeNote } from "../../wire/payload.js";
-import { DEPARTURE_PROTOCOL } from "../format-gate.js";
 import { electionTimeouts, hostsOf, isHostDown, ownIdOf, pause, type Root } from "../host-view.js";
 import { removedBy } from "./marks.js";
 
@@ -73,7 +72,7 @@ export class Farewell {
       return true;
     }
     const connection = isHostDown(root, to) ? null : hostProcess.peers.connectionTo(to, "main");
-    if (connection === null || !hostProcess.peers.speaks(connection, DEPARTURE_PROTOCOL)) return false;
+    if (connection === null) return false;
     hostProcess.peers.send(connection, encodeNote(0, { kind }));
     hostProcess.flush();
     return true;

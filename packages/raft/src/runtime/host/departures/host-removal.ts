@@ -4,7 +4,7 @@
  *
  * A call marks the hosts, waits until every group has released them (verdict.ts), and lets them leave service (farewell.ts). Its change
  * then names the configuration of group 0 that was checked, so two concurrent removals cannot pass separately: the later one is checked
- * again. While the cluster has hosts of release 0.13.0, there are no marks, and a group can still change after its release.
+ * again.
  */
 import { isJoint } from "../../../core/membership/quorum.js";
 import type { Index, MemberId, Micros } from "../../../core/types.js";
@@ -21,8 +21,7 @@ import { notExecuted, type Settle } from "../../group/outcomes.js";
 import { type SubmitChange, submitChange, submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import { call, OneByOne, type Task } from "../../task.js";
-import type { FormatGate } from "../format-gate.js";
-import { electionTimeouts, hostsOf, listOf, pause, placementOf } from "../host-view.js";
+import { electionTimeouts, hostsOf, pause, placementOf } from "../host-view.js";
 import type { Farewell } from "./farewell.js";
 import { type ReleaseParts, Releases, type Round } from "./releases.js";
 import { RemovalMarks } from "./removal-marks.js";
@@ -36,7 +35,6 @@ const MIN_CHANGE_TIMEOUTS = 2;
 const QUEUED = "timeoutMs elapsed while this host was checking an earlier removal: wait for that call, or abort it";
 
 interface Parts extends ReleaseParts {
-  readonly formats: FormatGate;
   readonly farewell: Farewell;
 }
 
@@ -164,10 +162,8 @@ export class HostRemoval {
 
   /** Returns the index of the list after which leaders must be confirmed. */
   *#mark(current: Call, leaving: readonly MemberId[]): Task<Index> {
-    const { root, formats } = this.#parts;
     if (current.mark !== null) this.#marks.withdraw(current.mark);
     current.mark = null;
-    if (!(yield* formats.open())) return listOf(root).knownThrough;
     try {
       current.mark = yield* this.#marks.set(leaving, (current.options.force ?? false) !== false, this.#remainingMs(current));
       return current.mark;

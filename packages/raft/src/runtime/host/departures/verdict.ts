@@ -43,7 +43,7 @@ export function judgeDeparture({ kind, leaving }: Departure, { led, all, hosts }
   return (group) => {
     const reports = replicas.get(group) ?? new Map<MemberId, GroupReport>();
     const term = Math.max(0, ...Array.from(reports.values(), ({ lastTerm }) => lastTerm));
-    // Leaders on release 0.13.0 report without a confirmation, and any leader can have been deposed since.
+    // A leader can have been deposed since it was confirmed.
     const [host = "", leader] = [...(leaders.get(group) ?? [])].find(([, { lastTerm }]) => lastTerm >= term) ?? [];
     const current = reports.get(host);
     if (leader === undefined || current === undefined) return "unconfirmed";

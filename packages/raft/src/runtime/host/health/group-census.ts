@@ -6,7 +6,6 @@ import { type Configuration, NO_CONFIGURATION } from "../../../core/membership/c
 import type { MemberId } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
 import { CommandCounts } from "../../group/proposals/command-meters.js";
-import { awaitsRestore, hasStandIn } from "../list/stand-in.js";
 
 /**
  * The conditions are compared after every turn of every group, so they are bits of one number. To add a condition, give it a bit
@@ -19,9 +18,8 @@ const BIT = {
   leaders: 8,
   leaderless: 16,
   awake: 32,
-  restoring: 64,
-  withEvents: 128,
-  nonMembers: 256,
+  withEvents: 64,
+  nonMembers: 128,
 };
 const BITS = Object.entries(BIT) as [keyof typeof BIT, number][];
 
@@ -45,8 +43,6 @@ export class GroupCensus {
   readonly leaderless = new Set<Group>();
   /** The running replicas that are not quiescent. */
   readonly awake = new Set<Group>();
-  /** The groups that this host has begun to restore, but not finished. */
-  readonly restoring = new Set<Group>();
   /** The groups that this host leads, and that have unhandled events. */
   readonly withEvents = new Set<Group>();
   /** The groups that run here although this host is not a member. */
@@ -98,7 +94,7 @@ export class GroupCensus {
 }
 
 function entryOf(group: Group): Entry {
-  const { isUp, running, founding } = group;
+  const { isUp, running } = group;
   // A host also keeps a node for a group that it has left, or has yet to be added to.
   const isMember = !group.isNonMember;
   const raft = isUp && isMember ? running?.raft : undefined;
@@ -111,7 +107,6 @@ function entryOf(group: Group): Entry {
     (leads ? BIT.leaders : 0) |
     (isMember && raft?.leaderId == null ? BIT.leaderless : 0) |
     (raft?.quiescent === false ? BIT.awake : 0) |
-    (!isMember && founding !== null && hasStandIn(founding) && awaitsRestore(group) ? BIT.restoring : 0) |
     (leads && running?.execution?.hasEvents === true ? BIT.withEvents : 0);
   return { conditions, configuration: raft?.configuration ?? NO_CONFIGURATION };
 }

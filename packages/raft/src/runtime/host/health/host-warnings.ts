@@ -23,7 +23,7 @@ export class HostWarnings {
   of(subject: Group): readonly string[] {
     const { root } = this.#host;
     const ofHost = subject === root ? [this.#lackOfDescriptors(), this.#failedReplicas(), this.#missingKinds()] : [];
-    return [this.#formerHostsIn(subject), this.#unfinishedRestoresIn(subject), ...ofHost].filter((warning) => warning !== null);
+    return [this.#formerHostsIn(subject), ...ofHost].filter((warning) => warning !== null);
   }
 
   /** Checks for former hosts after an election timeout, so that the changes of many groups cause one warning. */
@@ -88,12 +88,6 @@ export class HostWarnings {
     if (objects.length === 0) return null;
     const kinds = [...new Set(objects.map(({ kind }) => JSON.stringify(kind)))].sort().join(", ");
     return `this host does not run its replicas of ${groupsText(objects.map(({ name }) => name))}, because its option objects lacks ${kinds}: finish the deploy, or remove those objects`;
-  }
-
-  #unfinishedRestoresIn(subject: Group): string | null {
-    const names = this.#reportedBy(subject, this.#host.census.restoring).map(({ name }) => name);
-    if (names.length === 0) return null;
-    return `the restore of ${groupsText(names)} was interrupted: repeat host.restoreGroup on this host`;
   }
 
   #formerHostsIn(subject: Group): string | null {

@@ -73,8 +73,8 @@ export class Exclusions<Machine extends StateMachine> {
 
   /** Called once per heartbeat interval. */
   tick(): void {
-    const { root, clock, directory, isStopped } = this.#parts;
-    if (this.#isErasing || isStopped() || directory()?.hasDepartureFormats !== true) return;
+    const { root, clock, isStopped } = this.#parts;
+    if (this.#isErasing || isStopped()) return;
     if (this.#due.size > 0) return this.#startBatch();
     if (clock.now() < this.#nextRoundAt || root.running === null) return;
     this.#nextRoundAt = clock.now() + electionTimeouts(root, ROUND_TIMEOUTS);

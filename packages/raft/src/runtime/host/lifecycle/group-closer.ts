@@ -1,7 +1,6 @@
 /**
  * Closes the groups that have moved away from this host, so that a move frees memory. Closing must be reversible, because this host
- * decides alone. exclusions.ts then asks the group's leader whether the data may be deleted. Until the directory is marked against
- * release 0.13.0, groups are closed only with placement, as in that release, and nothing is deleted.
+ * decides alone. exclusions.ts then asks the group's leader whether the data may be deleted.
  *
  * 1. A group is closed once a committed configuration excludes this host, and no leader has contacted it for ten election timeouts,
  *    or for three if it knows of its removal, and has not been reopened.
@@ -20,7 +19,7 @@ import type { Ports } from "../../ports.js";
 import type { Directory } from "../../process/data-directory.js";
 import { call, perform, type Task } from "../../task.js";
 import type { GroupCensus } from "../health/group-census.js";
-import { electionTimeouts, groupsText, placementOf, type Root } from "../host-view.js";
+import { electionTimeouts, groupsText, type Root } from "../host-view.js";
 import { reportOf } from "../locating/group-reports.js";
 import { type GroupFile, markClosed } from "./group-files.js";
 import type { GroupPhases } from "./group-phases.js";
@@ -58,11 +57,9 @@ export class GroupCloser<Machine extends StateMachine> {
 
   /** Called once per heartbeat interval. Groups that are waiting to start get their turn between two batches. */
   tick(): void {
-    const { root, clock, local, starter, directory, isStopped } = this.#parts;
+    const { root, clock, local, starter, isStopped } = this.#parts;
     if (this.#isClosing || clock.now() < this.#nextReviewAt || isStopped()) return;
-    const isPlaced = placementOf(root) !== null;
-    const mayClose = isPlaced || directory()?.hasDepartureFormats === true;
-    this.#silentSince = mayClose ? this.#review() : new Map<Group, Micros>();
+    this.#silentSince = this.#review();
     const due = [...this.#silentSince.keys()].filter((node) => this.#isDue(node));
     if (due.length <= MAX_BATCH) this.#nextReviewAt = clock.now() + electionTimeouts(root, 1);
     const batch = due.slice(0, MAX_BATCH).flatMap(({ number }) => local.get(number) ?? []);
@@ -85,13 +82,13 @@ export class GroupCloser<Machine extends StateMachine> {
   }
 
   /**
-   * Until its removal is committed, `reachable` includes this host, and the others may need it (dissertation 4.2.2). An unfinished
-   * restore lists no host at all. A member that awaits repair is closed too, because only then can the shared log move its entries. It
-   * neither votes nor campaigns, and if it has lost the entry that added it again, the leader reopens it.
+   * Until its removal is committed, `reachable` includes this host, and the others may need it (dissertation 4.2.2). A member that
+   * awaits repair is closed too, because only then can the shared log move its entries. It neither votes nor campaigns, and if it
+   * has lost the entry that added it again, the leader reopens it.
    */
   #isExcluded(node: Group): boolean {
     const raft = node.running?.raft;
-    if (raft === undefined || this.#parts.census.restoring.has(node)) return false;
+    if (raft === undefined) return false;
     return raft.isDismissed || raft.isBehindTombstone || !raft.reachable.some(({ id }) => id === raft.id);
   }
 

@@ -15,7 +15,6 @@ import { ByteReader, type ByteWriter, DecodeError, decoding } from "../../../cor
 import type { Configuration } from "../../../core/membership/configuration.js";
 import { decodeConfiguration, encodeConfiguration } from "../../../core/membership/configuration-codec.js";
 import type { Index } from "../../../core/types.js";
-import { encodeUtf8 } from "../../../core/utf8.js";
 import { MAX_GROUP_NAME_BYTES } from "../../api/options.js";
 import { crc32c } from "../../crc32c.js";
 import { encodeChecked, PREFIX_BYTES } from "../../log/checked-fields.js";
@@ -63,11 +62,6 @@ export function readGroup(reader: ByteReader, group: number, decode = decodeConf
   if (first !== "") return { group, name, founding };
   if (name.indexOf("/") < 1) throw new DecodeError(`has no kind in the name of the object ${name}`);
   return { group, name, founding, kind: name.slice(0, name.indexOf("/")) };
-}
-
-/** Whether release 0.13.0 would skip the creation of this group (../format-gate.ts). */
-export function needsNewFormats({ name, kind }: GroupName): boolean {
-  return kind !== undefined || (encodeUtf8(name)?.length ?? 0) > 64;
 }
 
 const MAGIC = 0x50555247;

@@ -20,7 +20,7 @@ const UNDELETED: Why = {
 };
 const LEFT: Why = {
   change: "leaves",
-  text: "this host has left the group, and deletes its replica only once the group's leader confirms that, and no host runs release 0.13.0. Purge again then",
+  text: "this host has left the group, and deletes its replica only once the group's leader confirms that. Purge again then",
 };
 const STARTING: Why = { change: "starts", text: "the replica has not started yet. Purge again when it has" };
 const STOPPED: Why = {

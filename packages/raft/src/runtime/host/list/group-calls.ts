@@ -8,16 +8,14 @@ import type { StateMachine } from "../../api/state-machine.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../../group/outcomes.js";
 import { deadline, submitProposal, submitRead } from "../../group/requests.js";
 import { asUnknown } from "../../group/sessions/retry-until-known.js";
-import { call, runTask } from "../../task.js";
 import { isBeingRemoved } from "../departures/marks.js";
-import type { FormatGate } from "../format-gate.js";
 import { listOf, msUntil, type Root, started } from "../host-view.js";
-import { type GroupName, type GroupRecord, needsNewFormats } from "../lifecycle/group-files.js";
+import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";
 import type { HostedGroup, LocalGroups } from "../lifecycle/local-groups.js";
 import { nameTaken } from "../objects/names.js";
 import type { Placer } from "../placement/placer.js";
 import { type Capacity, clusterFull } from "./capacity.js";
-import { decodeOutcome, encodeBeginRemoval, encodeCreate, encodeFree, encodeRemove, type ListOutcome } from "./group-list.js";
+import { decodeOutcome, encodeBeginRemoval, encodeCreate, encodeFree, type ListOutcome } from "./group-list.js";
 import type { Removal, RemovalConfirmations } from "./removal-confirmations.js";
 import type { Interruption, Removals } from "./removals.js";
 import { awaitRestore } from "./restore-waits.js";
@@ -25,7 +23,6 @@ import { awaitRestore } from "./restore-waits.js";
 interface Parts<Machine extends StateMachine> {
   readonly root: Root;
   readonly local: LocalGroups<Machine>;
-  readonly formats: FormatGate;
   readonly removals: Removals;
   readonly confirmations: RemovalConfirmations;
   readonly capacity: Capacity;
@@ -132,10 +129,6 @@ export class GroupCalls<Machine extends StateMachine> {
       if (error !== null) settle(error, null);
       else steps.start(() => this.#addToList(group, initial, this.#msUntil(expiresAt), settle));
     };
-    if (!this.#parts.formats.isOpen && needsNewFormats(group))
-      return steps.start(() =>
-        this.#learnIfMarked(expiresAt, (error, isMarked) => repeat(isMarked === false ? upgradePending(group) : error)),
-      );
     const { capacity, local } = this.#parts;
     const list = listOf(this.#root);
     // After a restart, a group can be open before the list has it.
@@ -197,10 +190,9 @@ export class GroupCalls<Machine extends StateMachine> {
 
   /**
    * Removes a group and its data on all hosts. Settles once the group is free (removals.ts), and the hosts have confirmed that
-   * (removal-confirmations.ts). While a host may run release 0.13.0, the list can only free the group at once.
+   * (removal-confirmations.ts).
    */
   remove(name: string, options: RemoveOptions, settle: SettleRemoval): GiveUp | null {
-    const { formats } = this.#parts;
     const expiresAt = deadline(this.#root, options.timeoutMs);
     const steps = new Steps();
     const finish = ({ group, index }: Applied): GiveUp =>
@@ -211,26 +203,18 @@ export class GroupCalls<Machine extends StateMachine> {
         if (successor === null || successor.group > index) settle(error, ...result);
         else steps.start(() => this.remove(name, { timeoutMs: this.#msUntil(expiresAt) }, settle));
       });
-    const begin = (command: Uint8Array): GiveUp | null =>
-      this.#propose(command, this.#msUntil(expiresAt), (error, applied) => {
-        if (applied?.outcome === "removed")
-          steps.start(() => this.#confirm(applied.group, { name, index: applied.index, expiresAt, hasStopped: false }, settle));
-        else if (applied?.outcome === "removing") steps.start(() => finish(applied));
+    const begin = (): GiveUp | null =>
+      this.#propose(encodeBeginRemoval(name), this.#msUntil(expiresAt), (error, applied) => {
+        if (applied?.outcome === "removing") steps.start(() => finish(applied));
         else if (applied !== null && listOf(started(this.#root)).awaitsRestore(name))
           steps.start(() =>
             awaitRestore(this.#root, name, expiresAt, (failure) =>
-              failure === null ? steps.start(() => begin(command)) : settle(failure, null),
+              failure === null ? steps.start(begin) : settle(failure, null),
             ),
           );
         else settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
       });
-    if (formats.isOpen) return steps.start(() => begin(encodeBeginRemoval(name)));
-    return steps.start(() =>
-      this.#learnIfMarked(expiresAt, (error, isMarked) => {
-        if (error !== null) settle(error, null);
-        else steps.start(() => begin(isMarked === true ? encodeBeginRemoval(name) : encodeRemove(name)));
-      }),
-    );
+    return steps.start(begin);
   }
 
   /** The rest of `remove`, for a group whose removal has begun. */
@@ -258,35 +242,6 @@ export class GroupCalls<Machine extends StateMachine> {
 
   #confirm(group: number, removal: Removal, settle: SettleRemoval): GiveUp {
     return this.#parts.confirmations.wait(removal, (unconfirmed) => settle(null, true, { group, unconfirmed }));
-  }
-
-  /**
-   * A host that has just started or joined is not marked yet, although the cluster may be. The read puts it in contact with the leader,
-   * which then tells it. Half of the remaining time is kept for the caller.
-   */
-  #learnIfMarked(expiresAt: Micros, settle: Settle<boolean>): GiveUp {
-    const root = this.#root;
-    const { formats } = this.#parts;
-    const timeoutMs = this.#msUntil(expiresAt);
-    let isSettled = false;
-    const finish: Settle<boolean> = (...result) => {
-      if (isSettled) return;
-      isSettled = true;
-      settle(...result);
-    };
-    runTask(
-      function* () {
-        yield* call((done) => submitRead(root, "linearizable", timeoutMs, done));
-        if (yield* formats.open((root.clock.now() + expiresAt) / 2)) return true;
-        if (!formats.isClusterMarked) return false;
-        throw notExecuted(
-          "timeout",
-          "this host has not been able to upgrade its data directory: check its disk, or use another host",
-        );
-      },
-      (error, isMarked) => finish(error as RaftError | null, isMarked),
-    );
-    return (code) => finish(notExecuted(code, "the signal was aborted before the list of groups was changed"), null);
   }
 
   get #lastRemoval(): Index {
@@ -334,12 +289,6 @@ export function refused(code: "invalidArgument" | "unknownMember", message: stri
 function retiringHost(name: string): RaftError {
   const message = `the group "${name}" cannot be created on a host that is retiring or being removed: use another host`;
   return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "elsewhere", reason: "hostRetiring" });
-}
-
-function upgradePending({ name, kind }: GroupName): RaftError {
-  const what = kind === undefined ? `the group "${name}", whose name has more than 64 bytes,` : `the object "${name}"`;
-  const message = `${what} cannot be created while a host may run release 0.13.0: upgrade all hosts, and start or remove those that are down`;
-  return new RaftError("outdated", message, { outcome: "not-executed", retry: "now", reason: "upgradePending" });
 }
 
 function unfinishedRemoval(name: string, code: RaftError["code"], why: string): RaftError {

@@ -117,7 +117,7 @@ export function encodeCreate(name: string, founding: Configuration, kind?: strin
   return writer.finish();
 }
 
-/** Frees a listed group at once, although it may still serve. It is the only removal that release 0.13.0 can apply. */
+/** Frees a listed group at once, although it may still serve. Earlier releases removed groups this way. */
 export function encodeRemove(name: string): Uint8Array {
   return encodeNamed(REMOVE, name);
 }

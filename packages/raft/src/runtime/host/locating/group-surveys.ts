@@ -8,8 +8,7 @@ import { GROUP } from "../../log/group-log.js";
 import { type Timer, Timers } from "../../timers.js";
 import type { GroupReport, SurveyNote } from "../../wire/notes.js";
 import { encodeNote, MAX_REPORTS } from "../../wire/payload.js";
-import { DEPARTURE_PROTOCOL } from "../format-gate.js";
-import { electionTimeouts, type HostView, hostsOf, listOf, revisionOf, started } from "../host-view.js";
+import { electionTimeouts, type HostView, hostsOf, listOf, started } from "../host-view.js";
 import { reportOf, reportOfLeader, reportOfUnstarted } from "./group-reports.js";
 
 /** The reports of each host that is known to be running. */
@@ -96,9 +95,7 @@ export class GroupSurveys {
       const connection = peers.connectionTo(id, "main");
       const isResponding = (partial.get(id)?.length ?? 0) > 0;
       if (connection === null || complete.has(id) || isResponding) continue;
-      // Release 0.13.0 compares the index with the revision of its placement.
-      const maxIndex = peers.speaks(connection, DEPARTURE_PROTOCOL) ? Number.MAX_SAFE_INTEGER : revisionOf(this.#host.root);
-      if (peers.send(connection, encodeNote(0, requestFor(groups, requestId, maxIndex)))) partial.set(id, []);
+      if (peers.send(connection, encodeNote(0, requestFor(groups, requestId)))) partial.set(id, []);
     }
     if (isComplete(run) || clock.now() >= deadline) return this.#end(run);
     run.nextRound.startAt(Math.min(deadline, clock.now() + options.heartbeatIntervalMs * 1000), () => this.#ask(run));
@@ -163,10 +160,10 @@ export class GroupSurveys {
   }
 }
 
-function requestFor(groups: Selection, requestId: number, maxIndex: Index): SurveyNote {
+function requestFor(groups: Selection, requestId: number): SurveyNote {
   if (groups === "all") return { kind: "groupsRequest", requestId };
   return "ledSince" in groups
-    ? { kind: "leadersQuery", requestId, revision: Math.min(groups.ledSince, maxIndex) }
+    ? { kind: "leadersQuery", requestId, revision: groups.ledSince }
     : { kind: "groupsQuery", requestId, groups };
 }
 

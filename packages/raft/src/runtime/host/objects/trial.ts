@@ -11,7 +11,6 @@ export function tryCommand({ options, hostProcess, running }: Root, machine: Sta
     name: options.id,
     objectName: executor.objectName,
     maxEntryBytes: options.maxEntryBytes,
-    mayUseBatches: () => true,
     slices: { run: (limit, step) => hostProcess.slices.run(sliceLimitOf(limit, running?.raft, options), step) },
     members: () => [{ name: options.id, code: executor.code }],
     nextUint32: () => hostProcess.random.nextUint32(),

@@ -32,7 +32,6 @@ export class Announcements {
     this.#received.set(from, note);
   }
 
-  /** Precedes all Raft messages on a new connection, so that a joining host of release 0.13.0 hears of the mark before it receives the list. */
   connected(name: string): void {
     const { peers } = this.#root.hostProcess;
     const own = this.#describe();

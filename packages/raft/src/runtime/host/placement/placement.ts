@@ -17,7 +17,7 @@ export const STAGES = ["active", "retiring", "leaving"] as const;
 export interface PlacedHost {
   readonly id: MemberId;
   readonly zone: string;
-  /** True if it votes in group 0, and has marked its directory against earlier releases. */
+  /** True if it votes in group 0, and has announced itself. */
   readonly isVoter: boolean;
   readonly stage: (typeof STAGES)[number];
 }

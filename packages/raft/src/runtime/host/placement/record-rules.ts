@@ -2,8 +2,7 @@
  * Decides what the group list should record of the placement. registrar.ts acts on it.
  *
  * 1. The number of replicas is recorded, changed or ended only while every host is connected and announces the same number.
- * 2. A host takes part only once it announces that its directory is marked against releases up to 0.12.0, which would misread the
- *    list. Hosts of release 0.13.0 write that mark when they hear of one, and later releases when they start.
+ * 2. A voter of group 0 takes part only once it has announced itself.
  * 3. A host's zone is the host part of its address when it is first recorded. Only an explicit zone changes it afterwards, or
  *    a new address would move data.
  */
@@ -15,12 +14,12 @@ import { hostsText } from "../host-view.js";
 import type { PlacedHost, Placement } from "./placement.js";
 
 /** What a host announces. Null if it is not connected, or has announced nothing since it started. */
-export type Announced = (id: MemberId) => Pick<PlacementNote, "isMarked" | "replicas" | "zone"> | null;
+export type Announced = (id: MemberId) => Pick<PlacementNote, "replicas" | "zone"> | null;
 
 /** Returns `current` itself if nothing changes. `configuration` is the committed one of group 0. */
 export function nextPlacement(current: Placement | null, configuration: Configuration, announced: Announced): Placement | null {
   const notes = configuration.members.map(({ id }) => announced(id));
-  const isAgreed = notes.every((note) => note?.isMarked === true && note.replicas === notes[0]?.replicas);
+  const isAgreed = notes.every((note) => note !== null && note.replicas === notes[0]?.replicas);
   const replicas = (isAgreed ? notes[0]?.replicas : current?.replicas) ?? 0;
   if (replicas === 0) return null;
   const known = current?.hosts ?? [];
@@ -37,7 +36,7 @@ function hostsToRecord(known: readonly PlacedHost[], { members, voters }: Config
       const before = known.find((host) => host.id === id);
       const note = announced(id);
       const zone = note === null || note.zone === "" ? (before?.zone ?? parseAddress(address)?.host ?? address) : note.zone;
-      const isVoter = voters.includes(id) && (before?.isVoter === true || note?.isMarked === true);
+      const isVoter = voters.includes(id) && (before?.isVoter === true || note !== null);
       return zone === before?.zone && isVoter === before.isVoter
         ? before
         : { id, zone, isVoter, stage: before?.stage ?? "active" };
@@ -65,8 +64,5 @@ export function disagreementWith(
     ...(differing.length > 0 ? [`${setting} on ${hostsText(differing)}`] : []),
   ];
   if (remedies.length > 0) return `all hosts must be connected and have the same placement.replicas: ${remedies.join(", and ")}`;
-  const unmarked = hosts.filter((id) => announced(id)?.isMarked !== true);
-  return unmarked.length > 0
-    ? `the data directories of ${hostsText(unmarked)} have not been upgraded for placement: check that these hosts can reach each other and write to disk`
-    : "the leader of group 0 has not recorded it: check that it reaches every host";
+  return "the leader of group 0 has not recorded it: check that it reaches every host";
 }

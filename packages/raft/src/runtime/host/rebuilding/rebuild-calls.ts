@@ -17,7 +17,6 @@ import { micros, refuseIfStopped, submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import { call, runTask, type Task } from "../../task.js";
 import type { RebuildNote, RebuildQuery, RebuildStatus, RebuildStep } from "../../wire/notes.js";
-import type { FormatGate } from "../format-gate.js";
 import {
   electionTimeouts,
   hostsOf,
@@ -38,7 +37,6 @@ const BLOCKED_TIMEOUTS = 10;
 
 interface Parts {
   readonly root: Root;
-  readonly formats: FormatGate;
   readonly steps: Pick<RebuildSteps, "respond">;
 }
 
@@ -106,7 +104,7 @@ export class RebuildCalls {
   }
 
   *#run(rebuild: Rebuild): Task<void> {
-    const { root, formats } = this.#parts;
+    const { root } = this.#parts;
     const { name, host } = rebuild;
     yield* call((done) => submitRead(root, "linearizable", undefined, done));
     const list = listOf(root);
@@ -115,8 +113,6 @@ export class RebuildCalls {
     const member = hostsOf(root).find((id) => memberName(id) === host);
     if (member === undefined)
       throw refused("unknownMember", `${shown(host)} is not a host: the hosts are ${hostsText(hostsOf(root))}`);
-    if (!(yield* formats.open()))
-      throw transient("outdated", "a replica can be rebuilt only once all hosts have run this release: upgrade and start them");
     const { isLearner } = yield* this.#repeat(rebuild, { subject, member });
     for (const step of ["remove", isLearner === true ? "addLearner" : "addVoter"] as const) {
       if (rebuild.isOver && step === "remove") return;

@@ -1,7 +1,6 @@
 /** Sends the attempts of this host's calls to other hosts, matches the replies, and notices the attempts that will get none. */
 import { invariant } from "../../../core/invariants.js";
 import type { MemberId, Micros } from "../../../core/types.js";
-import { BATCH_PROTOCOL, speaksTo } from "../../group/machine/code-versions.js";
 import { isSameProcess } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import type { RoutedCall, RoutedReply, RoutedRequest } from "../../wire/routed-notes.js";
@@ -58,11 +57,9 @@ export class Attempts {
   }
 
   /** The host must be up. */
-  send(owner: AttemptOwner, host: MemberId, given: RoutedRequest, now: Micros, timeout: Micros): Attempt {
+  send(owner: AttemptOwner, host: MemberId, request: RoutedRequest, now: Micros, timeout: Micros): Attempt {
     const hello = this.#root.hostProcess.peers.helloOf(host);
     invariant(hello !== null, "an attempt goes to a connected host", host);
-    const isTooNew = given.hidesIndex === true && !speaksTo(this.#root.hostProcess.peers, host, BATCH_PROTOCOL);
-    const request = isTooNew ? { ...given, hidesIndex: false } : given;
     const requestId = started(this.#root).running.driver.newRequestId();
     const call = { kind: "routedCall", requestId, timeout, request } as const;
     // Only `withdraw` removes a request from the outbox, which thus knows whether it has left.

@@ -5,10 +5,7 @@ import type { Group } from "../../group/group.js";
 import { statusOf } from "../../group/status/status.js";
 
 const NAME = encodeUtf8("quorate group show") as Uint8Array;
-/**
- * The format of a named query, but without the list of arguments that all of a program's queries have. A host of release 0.13.0 reports
- * that it lacks this query, and the call then tries another voter.
- */
+/** The format of a named query, but without the list of arguments that all of a program's queries have. */
 export const INSPECTION = Uint8Array.of(0xc1, NAME.length, ...NAME);
 
 export interface Inspection {

@@ -13,14 +13,12 @@ import type { PurgeFinding, PurgeNote } from "../../wire/notes.js";
 import { encodeNote } from "../../wire/payload.js";
 import type { Purger } from "./purger.js";
 
-const PURGE_PROTOCOL = 15;
 /** A member that has left this many requests in a row unanswered counts as down. */
 const MAX_UNANSWERED = 5;
 const MAX_CALLS = 1024;
 
 export const NOT_A_MEMBER = "this process is not a member of a cluster: call purge on a member";
 const DOWN = "it does not respond. Purge again when it is back. If it is gone for good, erase its disk";
-const OLDER = "it runs a release that cannot purge. Upgrade it, and purge again";
 
 interface Call {
   /** By member. A string says why it takes no part. */
@@ -86,8 +84,6 @@ export class PurgeCalls {
     const count = unanswered.get(member) ?? 0;
     unanswered.set(member, count + 1);
     if (count >= MAX_UNANSWERED) outcomes.set(member, DOWN);
-    else if ((this.#root.hostProcess.peers.helloOf(member)?.version ?? PURGE_PROTOCOL) < PURGE_PROTOCOL)
-      outcomes.set(member, OLDER);
     else this.#send(member, { kind: "purgeRequest", requestId });
   }
 
@@ -121,8 +117,7 @@ export class PurgeCalls {
     const { running, hostProcess } = this.#root;
     if (to === running?.raft.id) return this.received(to, note);
     const connection = hostProcess.peers.connectionTo(to, "main");
-    if (connection === null || !hostProcess.peers.speaks(connection, PURGE_PROTOCOL)) return;
-    if (hostProcess.peers.send(connection, encodeNote(GROUP, note))) hostProcess.flush();
+    if (connection !== null && hostProcess.peers.send(connection, encodeNote(GROUP, note))) hostProcess.flush();
   }
 }
 

@@ -227,14 +227,6 @@ test("a host that never becomes idle is removed in the end, and its calls in fli
   expect([...outcomes].sort()).toEqual(["executed", "not-executed"]);
 });
 
-test.each(["c", "d"])("the hosts can change while %s runs release 0.13.0", (older) => {
-  const world = new PlacedHosts("abcde", "", { older: new Set(older) }).populate(6);
-  world.retire("e");
-  world.changeHosts({ remove: "d" });
-  world.settle();
-  for (const group of world.groups) expect([world.votersOf(group), world.valuesOf(group)]).toEqual(["abc", [1]]);
-});
-
 test.each([false, true])("a replacement that has waited for its new host is checked again, unless forced (%s)", (force) => {
   const world = manual("abcd", "e");
   world.create("b", "g", ["b", "c", "d"]);

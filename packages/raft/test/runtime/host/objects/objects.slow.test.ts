@@ -144,15 +144,10 @@ describe("names", () => {
     expect([await world.settled(org.list()), hooked]).toEqual([["acme"], ["org/plain"]]);
   });
 
-  test("of objects, and long ones, are refused until every host is upgraded", async () => {
-    const older = new Set("c");
-    const world = new ObjectHosts("abc", { older });
+  test("of objects, and long ones, are accepted while a host is down", async () => {
+    const world = new ObjectHosts("abcd");
+    world.kill("d");
     const calls = () => [world.on("a").objects.org("acme").open("t"), world.on("b").createGroup("x".repeat(65))];
-    const refused = { status: "rejected", reason: { code: "outdated", reason: "upgradePending", outcome: "not-executed" } };
-    expect(await world.settled(Promise.allSettled(calls()))).toMatchObject([refused, refused]);
-    await world.settled(world.on("a").createGroup("x".repeat(64)));
-    older.clear();
-    world.restart("c");
     await world.settled(Promise.all(calls()));
     await world.settled(world.on("c").removeGroup("x".repeat(65)));
     expect(await world.settled(world.on("c").objects.org.list())).toEqual(["acme"]);

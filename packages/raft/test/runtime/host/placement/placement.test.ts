@@ -77,12 +77,11 @@ describe("the record", () => {
   const announcing =
     (exceptions: Record<string, Partial<ReturnType<Announced>>> = {}, replicas = 3): Announced =>
     (id) =>
-      exceptions[memberName(id)] === null ? null : { replicas, zone: "", isMarked: true, ...exceptions[memberName(id)] };
+      exceptions[memberName(id)] === null ? null : { replicas, zone: "", ...exceptions[memberName(id)] };
 
-  test("begins only once every host is connected, has the same number, and has marked its directory", () => {
+  test("begins only once every host is connected, and has the same number", () => {
     expect(nextPlacement(null, abc, announcing())).toEqual(placementOn("abc"));
-    for (const c of [null, { replicas: 0 }, { replicas: 5 }, { isMarked: false }])
-      expect(nextPlacement(null, abc, announcing({ c }))).toBeNull();
+    for (const c of [null, { replicas: 0 }, { replicas: 5 }]) expect(nextPlacement(null, abc, announcing({ c }))).toBeNull();
   });
 
   test("changes or ends in the same way", () => {
@@ -92,12 +91,12 @@ describe("the record", () => {
     for (const replicas of [0, 3, 5]) expect(nextPlacement(current, abc, announcing({ c: null }, replicas))).toBe(current);
   });
 
-  test("a new host takes groups once it votes and has marked its directory, and a former one is dropped", () => {
+  test("a new host takes groups once it votes and has announced itself, and a former one is dropped", () => {
     const current = placementOn("abc");
     const d = (configuration: Configuration, announced: Announced) => nextPlacement(current, configuration, announced)?.hosts[3];
     expect(d(configurationOf("abcd"), announcing())).toEqual(hostOf("d"));
     expect(d(configurationOf("abc", "d"), announcing())?.isVoter).toBe(false);
-    expect(d(configurationOf("abcd"), announcing({ d: { isMarked: false } }))?.isVoter).toBe(false);
+    expect(d(configurationOf("abcd"), announcing({ d: null }))?.isVoter).toBe(false);
     expect(d({ ...abc, members: [...abc.members, { ...recordOf("d"), id: placeholderId("d") }] }, announcing())).toBeUndefined();
     expect(nextPlacement(current, configurationOf("ab"), announcing())).toEqual(placementOn("ab"));
   });

@@ -1,0 +1,19 @@
+/**
+ * Which version of the peer protocol each feature needs (docs/internals/wire-format.md). To add a message, a note or a format that an
+ * older member must not receive, add a row with the next version, and call `supports` before using it. When the oldest release that
+ * can join a cluster has a feature, raise `base` and delete the feature's row and checks.
+ */
+import type { PeerHello } from "../ports.js";
+
+export const FEATURES = {
+  /** Everything that release 0.14.0 supports. A peer that lacks it is refused, so no other code needs to ask. */
+  base: 15,
+} as const;
+
+/** The remedy for a peer that lacks `base`. */
+export const UPGRADE_STEP = "upgrade every member to release 0.14.0 first, or stop all members and upgrade them together";
+
+/** Pass the result of `peers.helloOf`. A member that is not connected supports nothing, because it may have been rolled back. */
+export function supports(peer: Pick<PeerHello, "version"> | null, feature: keyof typeof FEATURES): boolean {
+  return peer !== null && peer.version >= FEATURES[feature];
+}
