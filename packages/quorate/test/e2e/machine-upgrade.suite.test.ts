@@ -1,4 +1,4 @@
-/** A versioned machine is upgraded one member at a time, while commands move the elements of its arrays. Batches begin after the last. */
+/** A versioned machine is upgraded and rolled back one member at a time, while commands move the elements of its arrays. */
 import { pathToFileURL } from "node:url";
 import * as current from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes } from "@quorate/test-support";
@@ -24,16 +24,20 @@ const commands = {
   },
 };
 
-test.skipIf(OLD_PROGRAM === undefined)("both builds apply each other's entries, until all members are upgraded", async () => {
+/** While a migration is held back, release 0.14.0 logs neither batches nor moves, and refuses keys. */
+const CASES = [
+  { what: "without a hold", options: { version: 1 } },
+  { what: "with holdAtVersion", options: { version: 2, holdAtVersion: 1, heldInitial: { jobs: [] } } },
+];
+
+test.skipIf(OLD_PROGRAM === undefined).for(CASES)("both builds apply each other's entries $what", async ({ options }) => {
   const old = (await import(new URL("../../../raft/dist/index.js", pathToFileURL(OLD_PROGRAM ?? "")).href)) as typeof current;
   const cluster = (await freePorts(3)).map((port, index) => ({ name: "abc"[index] as string, address: `127.0.0.1:${port}` }));
   const directories = cluster.map(() => processes.folder());
-  const opened: { close(): Promise<void> }[] = [];
   async function open(build: typeof current, index: number) {
-    const stateMachine = build.defineMachine({ version: 1, initial: { jobs: [] as Queue["jobs"] }, commands });
+    const stateMachine = build.defineMachine({ ...options, initial: { jobs: [] as Queue["jobs"] }, commands });
     const [id, directory] = [cluster[index]?.name as string, directories[index] as string];
     const node = await build.openRaftNode({ id, cluster, directory, stateMachine, electionTimeoutMs: 4000 });
-    opened.push(node);
     onTestFinished(() => node.close({ handOver: false }));
     return {
       id,
@@ -60,37 +64,36 @@ test.skipIf(OLD_PROGRAM === undefined)("both builds apply each other's entries, 
     }
   }
 
-  function takeWithKey(timeoutMs: number): Promise<unknown> {
+  function takeWithKey(key: string, timeoutMs = GENEROUS_MS): Promise<unknown> {
     const { node, stateMachine } = members[0] as (typeof members)[number];
-    return stateMachine.client(node, { key: "once", timeoutMs }).take();
+    return stateMachine.client(node, { key, timeoutMs }).take();
+  }
+  async function restart(index: number, build: typeof current): Promise<void> {
+    await members[index]?.node.close();
+    members[index] = await open(build, index);
+  }
+  async function lead(index: number): Promise<void> {
+    const { id, node } = members[index] as (typeof members)[number];
+    await node.transferLeadership({ to: id, ...LONG_TIMEOUT });
   }
 
   await add(0, 300);
-  for (const index of members.keys()) {
-    await workWithEachLeader();
-    await members[index]?.node.close();
-    members[index] = await open(current, index);
-    if (index !== 1) continue;
-    // With any leader, a key is refused, and a member can still return to the old build.
-    for (const { id, node } of members) {
-      await node.transferLeadership({ to: id, ...LONG_TIMEOUT });
-      await expect(takeWithKey(500)).rejects.toMatchObject({ reason: "upgradePending", outcome: "not-executed" });
-    }
-    for (const build of [old, current]) {
-      await members[index].node.close();
-      members[index] = await open(build, index);
+  await workWithEachLeader();
+  await lead(1);
+  await restart(0, current);
+  if ("holdAtVersion" in options)
+    await expect(takeWithKey("early", 500)).rejects.toMatchObject({ reason: "upgradePending", outcome: "not-executed" });
+  await lead(0);
+  const taken = commands.take(model);
+  for (const build of [current, old])
+    for (const index of members.keys()) {
+      expect(await takeWithKey("once")).toBe(taken);
+      await restart(index, build);
       await workWithEachLeader();
     }
-  }
-  await workWithEachLeader();
-  const taken = commands.take(model);
-  expect([await takeWithKey(GENEROUS_MS), await takeWithKey(GENEROUS_MS)]).toEqual([taken, taken]);
-  // Copies of this many elements would not fit in an entry, and a member that is down cannot announce its release.
+  expect([await takeWithKey("once"), await takeWithKey("later")]).toEqual([taken, commands.take(model)]);
+  // Copies of this many elements would not fit in an entry, so the old build must have learned from the log that it may move them.
   for (let first = 1000; first < 6000; first += 1000) await add(first, 1000);
   await members.shift()?.node.close();
   await workWithEachLeader();
-  // The old build stops instead of falling behind, and leaves its directory intact.
-  await expect(open(old, 0)).rejects.toThrow("upgrade Quorate on this member");
-  await opened.at(-1)?.close();
-  expect(await (await open(current, 0)).client.read(idsOf)).toEqual(idsOf(model));
 });

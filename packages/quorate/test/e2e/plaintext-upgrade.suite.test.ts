@@ -1,5 +1,5 @@
 /**
- * A plaintext cluster beyond loopback is upgraded and rolled back with one configuration, and then gets a secret, as
+ * A plaintext cluster beyond loopback is upgraded, and then gets a secret, as
  * docs/guides/security.md describes. `npm run suite -- upgrade` runs this file in a network namespace, and sets OLD_PROGRAM.
  */
 import { join } from "node:path";
@@ -23,86 +23,73 @@ function publicCluster(): ProcessCluster {
   return new ProcessCluster(processes, new Map(members));
 }
 
-test.skipIf(isSkipped)(
-  "servers upgrade and roll back with the same variables, and then get a secret",
-  { timeout: 600_000 },
-  async () => {
-    const cluster = publicCluster();
-    const store = connect({ endpoints: cluster.endpoints });
-    onTestFinished(() => store.close());
-    let writes = 0;
-    const write = async (): Promise<void> => {
-      writes += 1;
-      expect(await store.increment("writes", 1, { timeoutMs: 60_000 })).toBe(writes);
-    };
-    const isReady = (name: string): Promise<boolean> =>
-      fetch(`http://${cluster.endpoint(name)}/readyz`).then(
-        ({ ok }) => ok,
-        () => false,
-      );
-    const untilReady = (name: string): Promise<void> =>
-      until(
-        () => isReady(name),
-        () => `${name} to be ready:\n${cluster.describe()}`,
-      );
-    const start = (name: string, program: string, variables = {}) =>
-      cluster.spawn(name, cluster.serveCommand(name, program), variables);
-    /** The other two members must serve a write while one is down, whichever builds they run. */
-    const roll = async (program: string, variables: object): Promise<void> => {
-      for (const name of cluster.names) {
-        await cluster.stop(name);
-        await write();
-        start(name, program, variables);
-        await untilReady(name);
-      }
-    };
-
-    for (const name of cluster.names) start(name, OLD);
-    await write();
-    // A member that is upgraded without the variables refuses to start, and its data still opens with the old build.
-    await cluster.stop("a");
-    const refused = start("a", CLI);
-    expect([(await refused.ended).code, refused.errors]).toEqual([2, expect.stringContaining("QUORATE_INSECURE_PEERS")]);
-    start("a", OLD, INSECURE);
-    await untilReady("a");
-    for (const program of [CLI, OLD, CLI]) await roll(program, INSECURE);
-
-    await cluster.stop("a");
-    start("a", CLI, SECRET);
-    await write();
-    await cluster.stop("b");
-    start("b", CLI, SECRET);
-    await Promise.all([untilReady("a"), untilReady("b")]);
-    await write();
-    expect(await isReady("c")).toBe(false);
-    await cluster.stop("c");
-    start("c", CLI, SECRET);
-    await untilReady("c");
-    await write();
-  },
-);
-
-test.skipIf(isSkipped).each(["openRaftNode", "openRaftHost", "openStore"])("both builds of %s accept insecure", async (open) => {
+test.skipIf(isSkipped)("servers upgrade with the same variables, and then get a secret", { timeout: 600_000 }, async () => {
   const cluster = publicCluster();
-  const script = `
+  const store = connect({ endpoints: cluster.endpoints });
+  onTestFinished(() => store.close());
+  let writes = 0;
+  const write = async (): Promise<void> => {
+    writes += 1;
+    expect(await store.increment("writes", 1, { timeoutMs: 60_000 })).toBe(writes);
+  };
+  const isReady = (name: string): Promise<boolean> =>
+    fetch(`http://${cluster.endpoint(name)}/readyz`).then(
+      ({ ok }) => ok,
+      () => false,
+    );
+  const untilReady = (name: string): Promise<void> =>
+    until(
+      () => isReady(name),
+      () => `${name} to be ready:\n${cluster.describe()}`,
+    );
+  const start = (name: string, program: string, variables = {}) =>
+    cluster.spawn(name, cluster.serveCommand(name, program), variables);
+
+  for (const name of cluster.names) start(name, OLD, INSECURE);
+  await write();
+  for (const name of cluster.names) {
+    await cluster.stop(name);
+    await write();
+    start(name, CLI, INSECURE);
+    await untilReady(name);
+  }
+
+  await cluster.stop("a");
+  start("a", CLI, SECRET);
+  await write();
+  await cluster.stop("b");
+  start("b", CLI, SECRET);
+  await Promise.all([untilReady("a"), untilReady("b")]);
+  await write();
+  expect(await isReady("c")).toBe(false);
+  await cluster.stop("c");
+  start("c", CLI, SECRET);
+  await untilReady("c");
+  await write();
+});
+
+test.skipIf(isSkipped).each(["openRaftNode", "openRaftHost", "openStore"])(
+  "the processes of %s upgrade and roll back",
+  async (open) => {
+    const cluster = publicCluster();
+    const script = `
     const [, program, open, options] = process.argv;
     const { createRequire } = await import("node:module");
     const library = await import(createRequire(program).resolve(open === "openStore" ? "quorate" : "@quorate/raft"));
-    const more = open === "openStore" ? { insecureClients: true } : { stateMachine: library.defineMachine({ version: 1, strict: true, initial: {}, commands: { nothing() {} } }) };
+    const more = open === "openStore" ? { insecureClients: true } : { stateMachine: library.defineMachine({ version: 1, initial: {}, commands: { nothing() {} } }) };
     const member = await library[open]({ ...JSON.parse(options), ...more, insecure: true });
     process.on("SIGTERM", () => member.close().then(() => process.exit(0)));
     setInterval(() => member.readiness().ready && console.log("ready"), 50);`;
-  const start = (name: string, program: string): Promise<string> => {
-    const options = JSON.stringify({ name, cluster: cluster.peerList, directory: join(cluster.folder, name) });
-    const command = [process.execPath, "--input-type=module", "--eval", script, pathToFileURL(program).href, open, options];
-    return cluster.spawn(name, command).waitForLine((line) => line === "ready", "that it is ready");
-  };
-  await Promise.all(cluster.names.map((name) => start(name, OLD)));
-  // Hosts and versioned machines can be rolled back only while one member has not been upgraded.
-  const names = cluster.names.slice(open === "openStore" ? 0 : 1);
-  for (const program of [CLI, OLD])
-    for (const name of names) {
-      expect(await cluster.stop(name)).toBe(0);
-      await start(name, program);
-    }
-});
+    const start = (name: string, program: string): Promise<string> => {
+      const options = JSON.stringify({ name, cluster: cluster.peerList, directory: join(cluster.folder, name) });
+      const command = [process.execPath, "--input-type=module", "--eval", script, pathToFileURL(program).href, open, options];
+      return cluster.spawn(name, command).waitForLine((line) => line === "ready", "that it is ready");
+    };
+    await Promise.all(cluster.names.map((name) => start(name, OLD)));
+    for (const program of [CLI, OLD])
+      for (const name of cluster.names) {
+        expect(await cluster.stop(name)).toBe(0);
+        await start(name, program);
+      }
+  },
+);

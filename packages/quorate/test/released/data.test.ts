@@ -137,7 +137,8 @@ async function openHosts(root: string, names: readonly string[]) {
 }
 
 describe.each(RELEASES.filter(({ stored }) => stored.hosts !== undefined))("the hosts of release $release", ({ stored }) => {
-  test("have a purge record, a stopped group and a tombstone", async () => {
+  test("have a marked identity, a purge record, a stopped group and a tombstone", async () => {
+    expect(unpacked(stored.hosts?.["b/identity"] ?? "").readUInt16LE(4)).toBe(4);
     expect(Object.keys(stored.hosts ?? {})).toEqual(expect.arrayContaining(["a/purged", "b/groups/stopped"]));
     const { groups } = await inspectDirectory(join(unpackHosts(stored), "b"));
     expect(groups.filter(({ isDeleted }) => isDeleted).map(({ name }) => name)).toEqual(["moved"]);

@@ -1,7 +1,8 @@
-/** Hosts with many groups are upgraded one at a time, and rolled back until the last one is. In every mix of releases, they must survive a failure. */
+/** Hosts with many groups are upgraded and rolled back one at a time. In every mix of releases, they must survive a failure. */
+import { readFileSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import * as current from "@quorate/raft";
-import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
+import { freePorts, GENEROUS_MS, Processes, present, unpackDirectory, until } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 
 const OLD_PROGRAM = process.env["OLD_PROGRAM"];
@@ -92,12 +93,8 @@ test.skipIf(OLD_PROGRAM === undefined)(
       () => [...hosts.values()].every((host) => GROUPS.every(({ name }) => host.group(name) !== null)),
       () => "every host to know every group",
     );
-    for (const [build, ids] of [
-      [current, NAMES.slice(0, -1)],
-      [old, NAMES.slice(0, -1)],
-      [current, NAMES],
-    ] as const) {
-      for (const [at, id] of ids.entries()) {
+    for (const build of [current, old]) {
+      for (const [at, id] of NAMES.entries()) {
         await close(id, true);
         await open(id, build);
         await writeAndReadEverywhere();
@@ -110,8 +107,6 @@ test.skipIf(OLD_PROGRAM === undefined)(
         await writeAndReadEverywhere();
       }
     }
-    await close("a", true);
-    await expect(open("a", old)).rejects.toThrow("has format 4");
   },
   300_000,
 );
@@ -283,55 +278,115 @@ test.skipIf(OLD_PROGRAM === undefined).for(["this build", "the other build"])(
   },
 );
 
+const CENTURY_MS = 100 * 365 * 86_400_000;
+
+function notesOf(build: typeof current) {
+  return build.defineMachine({
+    version: 1,
+    initial: [] as string[],
+    events: {} as { planned: string },
+    commands: {
+      add: (state, note: string) => state.push(note),
+      plan(_state, note: string): void {
+        this.after(CENTURY_MS, "add", note);
+        this.emit("planned", note);
+      },
+    },
+    queries: { all: (state) => state },
+  });
+}
+
+type Notes = ReturnType<typeof notesOf>;
+
+/** Hosts whose groups and objects are lists of notes. */
+function deployIn(folder: string) {
+  const hosts = new Map<string, current.RaftHost<ReturnType<Notes>, { notes: Notes }>>();
+  onTestFinished(async () => {
+    await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })));
+  });
+  async function deploy(
+    id: string,
+    build: typeof current,
+    options: Pick<current.RaftHostOptions, "cluster" | "placement">,
+  ): Promise<void> {
+    await hosts.get(id)?.close();
+    const notes = notesOf(build);
+    hosts.set(
+      id,
+      await build.openRaftHost({ ...options, id, directory: `${folder}/${id}`, stateMachine: notes, objects: { notes } }),
+    );
+  }
+  return { deploy, hostOf: (id: string) => present(hosts.get(id), id) };
+}
+
 test.skipIf(OLD_PROGRAM === undefined)(
-  "a deploy adds objects to a cluster of the other build, which refuses objects, long names and keys until its last host is upgraded",
+  "objects keep their keys, timers and events across an upgrade and a rollback, and the other build restores a backup of this one",
   async () => {
     const { old, cluster } = await setUp();
-    const define = (build: typeof current) =>
-      build.defineMachine({
-        version: 1,
-        initial: { count: 0 },
-        commands: { add: (state) => ++state.count },
-        queries: { count: (state) => state.count },
-      });
-    const counter = define(current);
-    const hosts = new Map<string, current.RaftHost<ReturnType<typeof counter>, { counter: typeof counter }>>();
-    onTestFinished(async () => {
-      await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })));
-    });
     const folder = processes.folder();
-    const hostOf = (id: string) => present(hosts.get(id), id);
-    async function deploy(id: string, build: typeof current): Promise<void> {
-      await hosts.get(id)?.close();
-      const options = { id, cluster, directory: `${folder}/${id}`, stateMachine: define(build) };
-      hosts.set(id, await build.openRaftHost({ ...options, ...(build === current && { objects: { counter } }) }));
+    const { deploy, hostOf } = deployIn(folder);
+    const names: string[] = [];
+    async function expectObjects(id: string): Promise<void> {
+      const { notes } = hostOf(id).objects;
+      for (const name of names) {
+        expect(await retrying(() => notes(name, { key: "once" }).add(name))).toBe(1);
+        expect(await notes(name, LONG_TIMEOUT).all()).toEqual([name]);
+        expect(await notes.admin(name, LONG_TIMEOUT).timers()).toMatchObject([{ command: "add", args: ["later"] }]);
+        expect(await notes.admin(name, LONG_TIMEOUT).events()).toMatchObject([{ name: "planned", payload: "later" }]);
+      }
     }
-    const longName = "x".repeat(255);
-    const keyed = () => counter.at(hostOf("a").route("counter/old"), { key: "once" }).add();
+    async function createObject(id: string): Promise<void> {
+      const name = `object-${names.length}`;
+      names.push(name);
+      await retrying(() => hostOf(id).objects.notes(name, { key: "once" }).add(name));
+      await retrying(() => hostOf(id).objects.notes(name, { key: "plan" }).plan("later"));
+    }
 
-    await Promise.all(NAMES.map((id) => deploy(id, old)));
-    await hostOf("a").createGroup("counter/old", LONG_TIMEOUT);
-    for (const id of ["a", "b", "c"]) {
-      await deploy(id, current);
-      const refusal = { reason: "upgradePending", outcome: "not-executed" };
-      await expect(hostOf(id).objects.counter("new", LONG_TIMEOUT).add()).rejects.toMatchObject(refusal);
-      await expect(hostOf(id).createGroup(longName, LONG_TIMEOUT)).rejects.toMatchObject(refusal);
-      await expect(keyed()).rejects.toMatchObject(refusal);
-    }
-    // The refusals have left nothing that prevents a rollback.
-    await deploy("c", old);
-    for (const id of ["c", "d"]) await deploy(id, current);
+    await Promise.all(NAMES.map((id) => deploy(id, old, { cluster })));
+    await createObject("a");
+    for (const build of [current, old])
+      for (const id of NAMES) {
+        await deploy(id, build, { cluster });
+        await createObject(id);
+        await expectObjects(id);
+      }
 
-    for (const id of NAMES) {
-      expect(await retrying(() => hostOf(id).objects.counter("new", { key: "once" }).add())).toBe(1);
-      expect(await retrying(keyed)).toBe(1);
-    }
-    await hostOf("d").createGroup(longName, LONG_TIMEOUT);
-    await expect(hostOf("a").objects.counter("old", LONG_TIMEOUT).add()).rejects.toMatchObject({ reason: "groupExists" });
-    for (const id of NAMES) await deploy(id, current);
-    expect(await retrying(() => hostOf("b").objects.counter.list())).toEqual(["new"]);
-    expect(await retrying(() => counter.at(hostOf("b").route(longName)).add())).toBe(1);
-    await expect(deploy("a", old)).rejects.toThrow("has format 4");
+    await deploy("a", current, { cluster });
+    await retrying(() => hostOf("a").backup(`${folder}/backup`));
+    await deploy("new", old, { cluster: [{ name: "new", address: `127.0.0.1:${(await freePorts(1))[0]}` }] });
+    expect(await hostOf("new").restore(`${folder}/backup`)).toMatchObject({ restored: names.length });
+    await expectObjects("new");
+  },
+  300_000,
+);
+
+test.skipIf(OLD_PROGRAM === undefined)(
+  "one host of this build lets hosts of release 0.14.0 mark their directories, and can then be rolled back",
+  async () => {
+    const { old, cluster } = await setUp();
+    const folder = processes.folder();
+    // Release 0.13.0 wrote these directories, and host d stays down, so release 0.14.0 never marks them by itself.
+    const stored = readFileSync(new URL("../released/placed-groups-0.13.0.json", import.meta.url), "utf8");
+    unpackDirectory(JSON.parse(stored) as Record<string, string>, folder);
+    const { deploy, hostOf } = deployIn(folder);
+    const options = { cluster: cluster.slice(0, 3), placement: { replicas: 3 } };
+    const add = (id: string, name: string) =>
+      hostOf(id)
+        .objects.notes(name, { ...LONG_TIMEOUT, key: "once" })
+        .add(name);
+    const formats = () => ["a", "b", "c"].map((id) => readFileSync(`${folder}/${id}/identity`).readUInt16LE(4));
+
+    await Promise.all(["a", "b", "c"].map((id) => deploy(id, old, options)));
+    await expect(hostOf("b").createGroup("x".repeat(65), LONG_TIMEOUT)).rejects.toMatchObject({ reason: "upgradePending" });
+    expect(formats()).toEqual([3, 3, 3]);
+
+    await deploy("a", current, options);
+    for (const id of ["a", "b", "c"]) expect(await retrying(() => add(id, id))).toBe(1);
+    expect(formats()).toEqual([4, 4, 4]);
+
+    await deploy("a", old, options);
+    for (const name of ["a", "b", "c"]) expect(await retrying(() => add("a", name))).toBe(1);
+    expect(await retrying(() => notesOf(old).at(hostOf("a").route("g0")).all())).toEqual(Array(5).fill("g0"));
   },
   300_000,
 );
