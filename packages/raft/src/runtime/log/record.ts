@@ -230,6 +230,11 @@ export class PayloadArena {
   #size = 0;
   #at = 0;
 
+  /** `isBusy` says that many payloads will follow, so that even the first buffer is large. */
+  constructor(isBusy = false) {
+    if (isBusy) [this.#buffer, this.#size] = [new ArrayBuffer(ARENA_BYTES), ARENA_BYTES];
+  }
+
   copy(from: Uint8Array, start: number, end: number): Uint8Array {
     const length = end - start;
     // Avoid `slice`, which returns a view if `from` is a Buffer.

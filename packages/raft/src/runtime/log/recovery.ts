@@ -58,7 +58,7 @@ export type TakenBatch = Pick<ReadBatch, "hardStates" | "steps">;
 export class LogReplay {
   readonly #owner: Owner;
   readonly #manyGroups: boolean;
-  readonly #reader = new LogReader(new PayloadArena());
+  readonly #reader = new LogReader(new PayloadArena(true));
   readonly groups = new Map<number, ReplayedGroup>();
   readonly segments: Segment[] = [];
   /** Descriptions of the corruption found. If there is any, the log must be rewritten, and these segments never read again. */

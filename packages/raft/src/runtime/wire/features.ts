@@ -2,6 +2,8 @@
  * Which version of the peer protocol each feature needs (docs/internals/wire-format.md). To add a message, a note or a format that an
  * older member must not receive, add a row with the next version, and call `supports` before using it. When the oldest release that
  * can join a cluster has a feature, raise `base` and delete the feature's row and checks.
+ *
+ * The layout of a handshake's opening must not change while a release that can join a cluster still offers an older version.
  */
 import type { PeerHello } from "../ports.js";
 
