@@ -5,6 +5,7 @@ import { pathToFileURL } from "node:url";
 import { defaultServerConditions, normalizePath, type Plugin } from "vite";
 import { defineConfig } from "vitest/config";
 import { CONTRACT_FILES } from "./test/compatibility/contract/files.mjs";
+import { RELEASE_ONLY } from "./test/tools/ci/release-only.mjs";
 import { CountReporter } from "./test/tools/runner/count-reporter.ts";
 
 /**
@@ -62,7 +63,8 @@ delete process.env["NODE_EXTRA_CA_CERTS"];
 process.env["NODE_COMPILE_CACHE"] ??= resolve(import.meta.dirname, "node_modules/.cache/compiled");
 
 const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...excludedNames().map((name) => `**/${name}.test.ts`)];
-// CI runs these through their suite, which adds more back ends.
+if (process.env["TEST_SAMPLE"] === "1") EXCLUDED.push(...RELEASE_ONLY);
+// The release check runs these through their suite, which adds more back ends.
 if (process.env["WITHOUT_CONTRACT"] === "1") EXCLUDED.push(...CONTRACT_FILES);
 
 /**

@@ -13,3 +13,13 @@ export function sampled<Case>(cases: readonly Case[], turn = 0): readonly Case[]
   const first = turn % Math.min(STEP, cases.length);
   return isSample() ? cases.filter((_, index) => index % STEP === first) : cases;
 }
+
+/** The increment of a loop over crash points, which in CI visits every third one. */
+export function stride(): number {
+  return isSample() ? STEP : 1;
+}
+
+/** The number of seeds for a randomized test: a third of `count` in CI. */
+export function seedCount(count: number): number {
+  return Math.ceil(count / stride());
+}

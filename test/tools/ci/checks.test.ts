@@ -4,13 +4,15 @@ import { sampled } from "@quorate/test-support";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { SUITES } from "../runner/suite-table.mjs";
 import { LEVELS } from "./levels.mjs";
+import { RELEASE_ONLY } from "./release-only.mjs";
 import { countsOf, summarize } from "./results.mjs";
 
 const [CI = [], RELEASE = [], LONG = []] = [LEVELS.ci, LEVELS.release, LEVELS.long].map(({ stages }) => stages.flat(2));
 const suiteOf = (command: string) => /npm run suite --silent -- (\S+)/.exec(command)?.[1];
 
 test("the release check runs every step of CI, or a larger run of it", () => {
-  const withoutOptions = (command: string) => command.replace(/(suite --silent -- \S+|simulate).*/, "$1");
+  const withoutOptions = (command: string) =>
+    command.replace("WITHOUT_CONTRACT=1 ", "").replace(/(suite --silent -- \S+|simulate).*/, "$1");
   expect(RELEASE.map(withoutOptions)).toEqual(expect.arrayContaining(CI.map(withoutOptions)));
 });
 
@@ -23,6 +25,10 @@ test("the long checks give new seeds to every suite that takes them", () => {
   const seeded = Object.entries(SUITES).filter(([, suite]) => "files" in suite && "first-seed" in (suite.numbers ?? {}));
   const steps = seeded.map(([name]) => [name, LONG.find((command) => suiteOf(command) === name)]);
   expect(steps.filter(([, command]) => !command?.includes('--first-seed "$FIRST_SEED"'))).toEqual([]);
+});
+
+test("the tests that are left to the release check exist", () => {
+  expect(RELEASE_ONLY.filter((path) => !existsSync(path))).toEqual([]);
 });
 
 test("the programs and test files of every suite exist", () => {

@@ -105,7 +105,7 @@ export const LEVELS = {
     stages: [
       // Some tests are skipped without etcd 3.7.
       [["node test/tools/build-etcd.mjs 3.7.5", QUICK_TESTS], STATIC_CHECKS],
-      [[SLOW_TESTS]],
+      [[`WITHOUT_CONTRACT=1 ${SLOW_TESTS}`]],
       [[...PACKAGING, simulate("--first-seed 1 --seeds 50 --jobs 1")], COMPATIBILITY],
       [[IN_FIREFOX, ...MEASUREMENTS]],
     ],

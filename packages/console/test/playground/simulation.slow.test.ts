@@ -1,5 +1,7 @@
 /** The playground's engine, in Node.js: scenarios, actions, explanations and replay. */
+
 import { readdirSync, readFileSync } from "node:fs";
+import { seedCount } from "@quorate/test-support";
 import { describe, expect, test } from "vitest";
 import { FOLLOWER_REASONS } from "../../src/playground/engine/explain.js";
 import { SeededRandom } from "../../src/playground/engine/raft.js";
@@ -172,7 +174,7 @@ describe("actions", () => {
 describe("replay", () => {
   const KINDS =
     "write write read staleRead crash powerOff restart restart restart pause resume resume timeout slowDisk fastDisk snapshot transfer add remove partition heal drop";
-  const seeds = Array.from({ length: Number(process.env["PLAYGROUND_SEEDS"] ?? 12) }, (_, seed) => seed);
+  const seeds = Array.from({ length: Number(process.env["PLAYGROUND_SEEDS"] ?? seedCount(12)) }, (_, seed) => seed);
 
   function randomAction(random: SeededRandom, player: SimulationPlayer): Action {
     const kind = random.pick(KINDS.split(" ")) as ActionKind;

@@ -1,7 +1,7 @@
 /** `quorate recover --in-place`, on replicas that keep running while the command does. */
 import { existsSync, mkdirSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CLI, freePorts, Processes, present, sampled } from "@quorate/test-support";
+import { CLI, freePorts, Processes, present } from "@quorate/test-support";
 import { type EmbeddedStore, openStore } from "quorate";
 import { afterAll, expect, type TestContext, test, vi } from "vitest";
 import { quorate } from "../embedded/commands.js";
@@ -162,7 +162,7 @@ const SWAP = [
   ["do-not-start", "before-recovery/do-not-start"],
 ];
 
-test.concurrent.for(sampled([...SWAP.keys(), SWAP.length]))(
+test.concurrent.for([...SWAP.keys(), SWAP.length])(
   "a swap that was interrupted after %i renames continues",
   async (count, context) => {
     const { survivor, cwd, open } = await withoutQuorum(context);

@@ -4,7 +4,7 @@
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts, Processes, pause, present, sampled, until } from "@quorate/test-support";
+import { freePorts, Processes, pause, present, until } from "@quorate/test-support";
 import { afterAll, describe, expect, test } from "vitest";
 import { type DrillMember, KINDS, type MemberKind, quorate } from "./drill-members.js";
 
@@ -106,8 +106,8 @@ async function theDayAfter(drill: Drill, lineOf: (name: string) => string): Prom
   }
 }
 
-describe.each(Object.entries(KINDS))("a cluster of %ss", (kindName, kind) => {
-  test.each(sampled(Object.entries(PROCEDURES), Object.keys(KINDS).indexOf(kindName)))(
+describe.each(Object.entries(KINDS))("a cluster of %ss", (_name, kind) => {
+  test.each(Object.entries(PROCEDURES))(
     "loses no acknowledged write when members are restarted and replaced after a %s",
     async (_title, procedure) => {
       const drill = new Drill(kind, await freePorts(NAMES.length));

@@ -10,6 +10,7 @@ import {
   inNamespace,
   Processes,
   PUBLIC_HOSTS,
+  sampled,
 } from "@quorate/test-support";
 import { afterAll, describe, expect, test } from "vitest";
 import type { ConnectOptions, ServerOptions } from "../../src/index.js";
@@ -216,7 +217,9 @@ function isolated(): Child {
 }
 
 describe.skipIf(!canIsolate).each(Object.entries(IN_NAMESPACE))("the peer port on %s", (_name, place) => {
-  test.each(WAYS)("%s", (way) => checkPeerPort(isolated(), way, place, true));
+  test.each(sampled(WAYS, Object.values(IN_NAMESPACE).indexOf(place)))("%s", (way) =>
+    checkPeerPort(isolated(), way, place, true),
+  );
 });
 
 test.skipIf(!canIsolate).each([...SERVERS, ETCD])("the client port of %s on a public address", (way) =>

@@ -4,7 +4,7 @@
  */
 import { pathToFileURL } from "node:url";
 import * as raft from "@quorate/raft";
-import { Processes, sampled, until } from "@quorate/test-support";
+import { Processes, until } from "@quorate/test-support";
 import { afterAll, describe, expect, test } from "vitest";
 import { DrillCluster, type Kind, type Library } from "./drill-cluster.js";
 
@@ -131,10 +131,7 @@ const SETTINGS = [
 ] as const;
 
 describe.each(SETTINGS)("a %s with its state %s", (kind, where) => {
-  const position = SETTINGS.findIndex((setting) => setting[0] === kind && setting[1] === where);
-  // The upgrade suite takes a different sample.
-  const drills = sampled(Object.entries(DRILLS), writer === raft ? position : position + 1);
-  test.concurrent.each(drills)("%s", async (_title, drill) => {
+  test.concurrent.each(Object.entries(DRILLS))("%s", async (_title, drill) => {
     const cluster = new DrillCluster(kind, where === "on disk", processes.folder());
     try {
       await cluster.bootstrap(writer);

@@ -2,16 +2,21 @@
  * In commands, queries and migrations, the state behaves like plain data, or the call fails and changes nothing. The model is the
  * same program on plain data. `DIFFERENTIAL_SEEDS=1000` runs the full test, and `DIFFERENTIAL_FIRST_SEED` repeats a failure.
  */
+
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { compileFunction } from "node:vm";
+import { seedCount } from "@quorate/test-support";
 import { expect, test } from "vitest";
 import { CommandError, defineMachine, plainCopy, Rejection } from "../../src/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { LocalLeader, replayed, restored } from "./local.js";
 
 const FIRST_SEED = Number(process.env["DIFFERENTIAL_FIRST_SEED"] ?? 0);
-const SEEDS = Array.from({ length: Number(process.env["DIFFERENTIAL_SEEDS"] ?? 36) }, (_, index) => FIRST_SEED + index);
+const SEEDS = Array.from(
+  { length: Number(process.env["DIFFERENTIAL_SEEDS"] ?? seedCount(36)) },
+  (_, index) => FIRST_SEED + index,
+);
 
 interface Programs {
   run(state: unknown, seed: number, mode?: string): string[];

@@ -1,6 +1,8 @@
 /** Random commands behave as they would on plain JavaScript values, and equally on a member that keeps restoring snapshots. */
+
 import { inspect } from "node:util";
 import { deserialize, serialize } from "node:v8";
+import { seedCount } from "@quorate/test-support";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineMachine, type MachineCodec, Rejection } from "../../src/index.js";
@@ -161,7 +163,7 @@ test.each(CODECS)(
   "random pipelines match plain JavaScript, with %s",
   (_, options) => {
     const definition = defineMachine({ version: 1, initial, commands: { run }, ...options });
-    for (let seed = 0; seed < Number(process.env["DIFFERENTIAL_SEEDS"] ?? 30); seed += 1) {
+    for (let seed = 0; seed < Number(process.env["DIFFERENTIAL_SEEDS"] ?? seedCount(30)); seed += 1) {
       const random = new SeededRandom(seed);
       const steps = Array.from({ length: 20 }, () => [random.below(2 ** 31), random.chance(150)] as const);
       const prepared = steps.map((step) => definition.prepare("run", ...step));

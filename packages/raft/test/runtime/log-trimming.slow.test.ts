@@ -1,4 +1,5 @@
 /** The on-disk log is trimmed to stay in proportion to the state, at any load. */
+import { stride } from "@quorate/test-support";
 import { describe, expect, test } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
@@ -319,7 +320,7 @@ describe("the log of a small state", () => {
     commit(template, template.lead(), 9, MEBIBYTE);
     template.kill("a");
     let isTrimmed = false;
-    for (let operations = 0; !isTrimmed; operations += 3) {
+    for (let operations = 0; !isTrimmed; operations += 3 * stride()) {
       const world = new VirtualNodes(["a"], DEFAULT_SEGMENTS);
       const { virtualDisk } = world.node("a");
       world.kill("a");

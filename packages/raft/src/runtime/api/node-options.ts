@@ -128,13 +128,13 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    */
   readonly maxPendingBytes?: number;
   /**
-   * The maximum number of this node's pending proposals. Beyond it, `propose` fails with `overloaded`. 1 to 1,000,000. The
-   * default is one for each 16 KiB of the heap limit, or for each 64 KiB on a host, and at most 65,536.
+   * The maximum number of this node's pending proposals. Beyond it, `propose` fails with `overloaded`. 1 to 1,000,000, default
+   * 65,536. In a small heap, the default is one for each 16 KiB of the heap limit, or for each 64 KiB on a host.
    */
   readonly maxPendingProposals?: number;
   /**
-   * The maximum number of this node's pending reads. Beyond it, `read` fails with `overloaded`. It has the range and the
-   * default of `maxPendingProposals`.
+   * The maximum number of this node's pending reads. Beyond it, `read` fails with `overloaded`. 1 to 1,000,000, default 65,536.
+   * In a small heap, the default shrinks like that of `maxPendingProposals`.
    */
   readonly maxPendingReads?: number;
   /**

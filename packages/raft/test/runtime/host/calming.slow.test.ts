@@ -116,9 +116,10 @@ test("groups without a quorum step down promptly, stop campaigning, and recover 
     },
   });
   for (const name of "bc") fleet.kill(name);
-  fleet.run(2000);
+  // The pacer wakes 128 of a's 156 groups at once, and each round takes an election timeout and a few heartbeat intervals.
+  fleet.run(2400);
   expect(fleet.leads("a")).toBe(0);
-  fleet.run(3000);
+  fleet.run(2600);
   campaigns = 0;
   fleet.run(5000);
   expect(campaigns).toBe(0);

@@ -1,4 +1,5 @@
 /** A former member closes the group. Until it may delete its data, it comes back with everything that it has promised. */
+import { stride } from "@quorate/test-support";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { createHostApi } from "../../../src/runtime/facade/raft-host.js";
 import { submitChange, submitProposal, submitRead } from "../../../src/runtime/group/requests.js";
@@ -106,7 +107,7 @@ describe.each(KINDS)("a closed group whose state is %s", (_kind, pathOf) => {
   });
 
   test("survives a power loss at any step of closing", () => {
-    for (let step = 0, wasCut = true; wasCut; step += 1) {
+    for (let step = 0, wasCut = true; wasCut; step += stride()) {
       const world = new PlacedWorld("ab", pathOf);
       world.fillAndMove("a", "b");
       world.run(3000);
@@ -121,7 +122,7 @@ describe.each(KINDS)("a closed group whose state is %s", (_kind, pathOf) => {
   });
 
   test("survives a power loss at any step of being added again, and is open from then on", () => {
-    for (let step = 0, wasCut = true; wasCut; step += 1) {
+    for (let step = 0, wasCut = true; wasCut; step += stride()) {
       const { world } = closedOnA(pathOf);
       world.write("b", "g", 13);
       const add = [{ name: "a", address: world.at("a").address }];
@@ -153,7 +154,7 @@ describe.each(KINDS)("a closed group whose state is %s", (_kind, pathOf) => {
   });
 
   test("is reopened at any moment of its entries being carried forward", () => {
-    for (let step = 0, isOver = false; !isOver; step += 2) {
+    for (let step = 0, isOver = false; !isOver; step += 2 * stride()) {
       const { world, promised } = closedOnA(pathOf);
       const disk = world.at("a").virtualDisk;
       const [oldest = ""] = world.filesOf("a", /\.segment$/);

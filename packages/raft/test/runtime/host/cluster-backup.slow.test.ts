@@ -1,4 +1,5 @@
 /** Backups and restores of all groups, and replacements of one. test/sim/groups/random-restores.ts adds random faults. */
+import { stride } from "@quorate/test-support";
 import { describe, expect, test, vi } from "vitest";
 import type { Group } from "../../../src/runtime/group/group.js";
 import { encodeManifest, MANIFEST, type Manifest } from "../../../src/runtime/host/backups/manifest.js";
@@ -414,7 +415,7 @@ describe("a restore", () => {
 
   test("completes after its host was killed at any step", () => {
     const files = filled("a", NAMES.slice(0, 2)).backUp();
-    for (let step = 0, wasCut = true; wasCut; step += 3) {
+    for (let step = 0, wasCut = true; wasCut; step += 3 * stride()) {
       const world = new BackupWorld("ab", "", { options: { placement: { replicas: 2 } } }).with(files);
       world.run(2000);
       const disk = world.at("a").virtualDisk;

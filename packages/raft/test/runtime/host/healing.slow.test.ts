@@ -1,4 +1,5 @@
 /** A failed group and a deleted snapshot must not harm the rest of the cluster. */
+import { stride } from "@quorate/test-support";
 import { expect, test } from "vitest";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import { RecoveryWorld, upTo } from "./recovery-world.js";
@@ -26,7 +27,7 @@ test("a failed group no longer leads, does not keep the log from being trimmed, 
 });
 
 test("a power loss at any step of carrying a failed group's entries forward loses none", () => {
-  for (let step = 0, wasCut = true; wasCut; step += 1) {
+  for (let step = 0, wasCut = true; wasCut; step += stride()) {
     const world = withFailedGroup();
     const [oldest = ""] = segmentsOf(world);
     let [isRead, onTrimmed] = [false, (): void => undefined];

@@ -1,4 +1,5 @@
 /** Hosts with a CPU limit. The promise is that the cluster is calm again within seconds after a disturbance. */
+import { sampled } from "@quorate/test-support";
 import { describe, expect, test, vi } from "vitest";
 import { submitProposal, submitQuery } from "../../../src/runtime/group/requests.js";
 import { encodeNote } from "../../../src/runtime/wire/payload.js";
@@ -96,7 +97,7 @@ describe.each([
     expect(fleet.counts.get("roleChanged")).toBeUndefined();
   });
 
-  test.each(DISTURBANCES)("the cluster becomes calm after %s", (_what, disturb, limitSeconds) => {
+  test.each(sampled(DISTURBANCES))("the cluster becomes calm after %s", (_what, disturb, limitSeconds) => {
     const fleet = new LimitedFleet(millicores);
     disturb(fleet);
     expect(fleet.secondsUntilCalm()).toBeLessThan(limitSeconds);

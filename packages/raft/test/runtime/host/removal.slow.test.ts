@@ -1,4 +1,5 @@
 /** Once `removeGroup` resolves, the hosts that confirmed never serve that group again, its name is free, and nothing is left. */
+import { stride } from "@quorate/test-support";
 import { describe, expect, test } from "vitest";
 import type { RaftNode } from "../../../src/index.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
@@ -261,7 +262,7 @@ describe("the cleanup", () => {
   test.each([null, (_group: string, id: number) => `${id}`])("loses no other group in a crash at any step (%#)", (pathOf) => {
     const doomed = ["x", "y", "z"];
     let step = 0;
-    for (let wasCut = true; wasCut; step += 1) {
+    for (let wasCut = true; wasCut; step += stride()) {
       const world = new RecoveryWorld("a", pathOf);
       for (const group of ["before", ...doomed, "after", "earlier"]) world.fill("a", group, 7);
       remove(world, "a", "earlier");

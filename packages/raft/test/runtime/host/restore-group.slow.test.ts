@@ -1,6 +1,6 @@
 /** Local backups and restored groups, with a power loss at every disk operation. */
 
-import { present } from "@quorate/test-support";
+import { present, stride } from "@quorate/test-support";
 import { describe, expect, test } from "vitest";
 import { NO_CONFIGURATION } from "../../../src/core/membership/configuration.js";
 import { encodeConfiguration } from "../../../src/core/membership/configuration-codec.js";
@@ -73,7 +73,7 @@ describe.each([
   });
 
   test("a power loss during a local backup leaves the survivor with every write", () => {
-    for (let step = 0, wasCut = true; wasCut; step += 1) {
+    for (let step = 0, wasCut = true; wasCut; step += stride()) {
       const world = survivor(12);
       wasCut = world.cutPower("a", step, (done) => runTask(() => world.localBackup("a", "g"), done));
       const next = new RecoveryWorld("a", pathOf);
@@ -86,7 +86,7 @@ describe.each([
     const [first, second] = [backupOf(12), backupOf(7)];
     const seen = new Set<string>();
     for (const seed of upTo(3))
-      for (let step = 0, wasCut = true; wasCut; step += 1) {
+      for (let step = 0, wasCut = true; wasCut; step += stride()) {
         const world = new RecoveryWorld("a", pathOf);
         world.fill("a", "other", 2);
         wasCut = world.cutPower("a", step, (done) => runTask(() => restoreOn(world.at("a").host, "g", first), done), seed);
@@ -107,7 +107,7 @@ describe.each([
 
   test.each(["close", "remove"])("a %s at any step ends a restore with a RaftError", (interruption) => {
     const backup = backupOf(12);
-    for (let step = 0, isLast = false; !isLast; step += 1) {
+    for (let step = 0, isLast = false; !isLast; step += stride()) {
       const world = new RecoveryWorld("a", pathOf);
       world.fill("a", "other", 1);
       const { host, virtualDisk: disk } = world.at("a");
@@ -138,7 +138,7 @@ describe.each([
   });
 
   test("a clean close stores the commit index, and a power loss during it loses nothing", () => {
-    for (let step = 0, wasCut = true; wasCut; step += 1) {
+    for (let step = 0, wasCut = true; wasCut; step += stride()) {
       const world = new RecoveryWorld("abc", pathOf);
       world.fill("a", "g", 7);
       const { commitIndex } = world.node("a", "g").status();

@@ -1,4 +1,5 @@
 /** A former member keeps a tombstone, and deletes the rest. The reference model checks every step of every group. */
+import { seedCount, stride } from "@quorate/test-support";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import type { StateMachine } from "../../../src/runtime/api/state-machine.js";
 import { submitChange, submitProposal } from "../../../src/runtime/group/requests.js";
@@ -97,7 +98,7 @@ describe.each(KINDS)("a former member whose state is %s", (_kind, pathOf) => {
   });
 
   test.each(["stays away", "is added at once"])("survives a power loss at any step of the deletion, and %s", (mode) => {
-    for (let step = 0, wasCut = true; wasCut; step += 1) {
+    for (let step = 0, wasCut = true; wasCut; step += stride()) {
       expect(step).toBeLessThan(150);
       const world = newWorld("abcd", pathOf);
       world.fillAndMove("abc", "d");
@@ -124,7 +125,7 @@ describe.each(KINDS)("a former member whose state is %s", (_kind, pathOf) => {
   });
 
   test("survives a power loss at any step of its return", () => {
-    for (let step = 0, wasCut = true; wasCut; step += 1) {
+    for (let step = 0, wasCut = true; wasCut; step += stride()) {
       expect(step).toBeLessThan(150);
       const world = newWorld("ab", pathOf);
       world.fillAndMove("a", "b");
@@ -502,7 +503,7 @@ describe("the offline tools", () => {
   });
 });
 
-const SEEDS = upTo(Number(process.env["SEEDS"] ?? 12));
+const SEEDS = upTo(Number(process.env["SEEDS"] ?? seedCount(12)));
 
 test.each(SEEDS)("a group that keeps moving loses no write, whatever fails meanwhile (seed %i)", (seed) => {
   const random = new SeededRandom(seed, 1);

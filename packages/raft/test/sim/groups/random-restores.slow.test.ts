@@ -1,9 +1,10 @@
 /** Backups, restores and replacements under random faults. */
+import { seedCount } from "@quorate/test-support";
 import { expect, it } from "vitest";
 import { NO_TIMEOUT } from "../no-timeout.js";
 import { RandomRestores } from "./random-restores.js";
 
-const seeds = Number(process.env["GROUP_SEEDS"] ?? 8);
+const seeds = Number(process.env["GROUP_SEEDS"] ?? seedCount(8));
 const first = Number(process.env["GROUP_FIRST_SEED"] ?? 1);
 
 it(`a restore brings back every acknowledged write, over ${seeds} seeds`, NO_TIMEOUT, () => {

@@ -2,11 +2,12 @@
  * While links and disks make progress, load causes no election, no starved read and no repeated transfer
  * (docs/reference/slow-networks.md). Each seed draws a setting from the published range. `npm run suite -- slow` runs more seeds.
  */
+import { seedCount } from "@quorate/test-support";
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { Calls, type Setting, SlowCluster } from "./slow-cluster.js";
 
-const SEEDS = Number(process.env["SLOW_SEEDS"] ?? 4);
+const SEEDS = Number(process.env["SLOW_SEEDS"] ?? seedCount(4));
 const FIRST_SEED = Number(process.env["SLOW_FIRST_SEED"] ?? 1);
 /** A light caller competes with heavy ones under a limit in commands (240), with a full pipeline (564), and in two groups (876). */
 const HARD_SEEDS = [240, 564, 876];

@@ -2,6 +2,7 @@
  * Rolling deploys on hosts, whose groups migrate independently, with routes, watches and the balancer. In the model, each call runs on
  * the state version of its code, so every statement shows $5 per deposit.
  */
+import { seedCount } from "@quorate/test-support";
 import { assert, expect, onTestFinished, test, vi } from "vitest";
 import type { RaftError, RaftHost, RaftNode } from "../../../src/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
@@ -9,7 +10,7 @@ import { brokenCents, cents, DEPOSIT, dollars, heldCents, type Release, withNote
 import { Fleet } from "../../runtime/host/fleet.js";
 import { NO_TIMEOUT } from "../no-timeout.js";
 
-const SEEDS = Math.ceil(Number(process.env["VERSIONED_SEEDS"] ?? 20) / 10);
+const SEEDS = Math.ceil(Number(process.env["VERSIONED_SEEDS"] ?? seedCount(20)) / 10);
 const FIRST_SEED = Number(process.env["VERSIONED_FIRST_SEED"] ?? 1);
 const HOSTS = ["a", "b", "c", "d"];
 const GROUPS = ["g0", "g1", "g2"];
