@@ -18,12 +18,24 @@ jobs:
         # which needs cgroup v1.
         include:
           - { name: Simulator, steps: --only simulate --only power --only crash --only recovery --only reference }
-          - { name: Other simulations, steps: "--only '-- groups' --only '-- slow' --only store --only client-simulation --only drafts --only versioned --only deployment" }
+          - {
+              name: Other simulations,
+              steps: "--only '-- groups' --only '-- slow' --only store --only client-simulation --only drafts --only versioned --only deployment",
+            }
           - { name: Seeded bugs, steps: --only mutants --only mutation }
           - { name: Memory, steps: --only guest --only memory --only growth --only heap }
-          - { name: Faults, steps: --only drills --only kill --only billing --only watches --only faults --only members --only discovery --only pm2 --only partitions }
-          - { name: etcd, steps: --only differential --only etcdctl --only etcd-common --only robustness --only migration --only kubernetes }
-          - { name: Other software, steps: --only h2spec --only grpc --only clients --only patroni --only manifests --only install --only frameworks --only portability }
+          - {
+              name: Faults,
+              steps: --only drills --only kill --only billing --only watches --only faults --only members --only discovery --only pm2 --only partitions,
+            }
+          - {
+              name: etcd,
+              steps: --only differential --only etcdctl --only etcd-common --only robustness --only migration --only kubernetes,
+            }
+          - {
+              name: Other software,
+              steps: --only h2spec --only grpc --only clients --only patroni --only manifests --only install --only frameworks --only portability,
+            }
     runs-on: ubuntu-latest
     timeout-minutes: 360
     # .ci/run installs Debian packages as root, and the partition tests create network namespaces.

@@ -41,7 +41,7 @@ test("the programs and test files of every suite exist", () => {
 /** For each command, the shards of the workflow's jobs that run it. */
 function shardsIn(workflow: string, commands: readonly string[]): (readonly [command: string, shards: string[]])[] {
   const jobs = [
-    ...readFileSync(`.github/workflows/${workflow}.yml`, "utf8").matchAll(/steps: "?(--only .*?)"?(?:, shard: (\S+))? }/g),
+    ...readFileSync(`.github/workflows/${workflow}.yml`, "utf8").matchAll(/steps: "?(--only .*?)"?(?:, shard: (\S+))?,?\s+}/g),
   ];
   const selections = (steps = "") => [...steps.matchAll(/--only ('?)(.+?)\1(?= |$)/g)].map(([, , text = ""]) => text);
   // .ci/run refuses a selection that matches no step.

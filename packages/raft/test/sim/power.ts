@@ -1,9 +1,10 @@
 /** Runs half of the power-loss seeds, so that two processes can run in parallel. The clusters have no other faults. */
+import { seedCount } from "@quorate/test-support";
 import { expect } from "vitest";
 import { drawPlan, type Plan, type RunReport, registers } from "../../src/sim/index.js";
 import { World } from "../../src/sim/world.js";
 
-const seeds = Number(process.env["POWER_SEEDS"] ?? 20);
+const seeds = Number(process.env["POWER_SEEDS"] ?? seedCount(20));
 export const firstSeed = Number(process.env["POWER_FIRST_SEED"] ?? 1);
 
 export function powerPlan(seed: number): Plan {

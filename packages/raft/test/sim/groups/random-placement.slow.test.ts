@@ -1,11 +1,11 @@
 /** Placement under random faults and changes of the hosts. A failing seed prints its timeline, and the variables that replay it. */
-import { isSample } from "@quorate/test-support";
+import { seedCount } from "@quorate/test-support";
 import { expect, it } from "vitest";
 import { NO_TIMEOUT } from "../no-timeout.js";
 import { ACHIEVEMENTS, RandomPlacement } from "./random-placement.js";
 
 /** A run takes several times as long as one of random-hosts.ts, whose variables it shares. */
-const seeds = Math.ceil(Number(process.env["GROUP_SEEDS"] ?? (isSample() ? 16 : 32)) / 4);
+const seeds = Math.ceil(Number(process.env["GROUP_SEEDS"] ?? seedCount(32)) / 4);
 const first = Number(process.env["GROUP_FIRST_SEED"] ?? 1);
 
 it(`placement keeps its promises, over ${seeds} seeds`, NO_TIMEOUT, () => {

@@ -1,10 +1,11 @@
 /** Runs the seeds that the environment selects. A failing seed is shrunk, and printed with the variables that replay it. */
+import { seedCount } from "@quorate/test-support";
 import { expect } from "vitest";
 import { drawHostPlan, type HostPlan } from "./host-plan.js";
 import { type Counted, RandomHosts } from "./random-hosts.js";
 import { failureOf, shrinkHosts, timelineOf } from "./shrink-hosts.js";
 
-export const SEEDS = Number(process.env["GROUP_SEEDS"] ?? 8);
+export const SEEDS = Number(process.env["GROUP_SEEDS"] ?? seedCount(8));
 export const FIRST_SEED = Number(process.env["GROUP_FIRST_SEED"] ?? 1);
 const onlySteps = process.env["GROUP_STEPS"]?.split(",");
 /** Shrinking takes minutes, and a seeded bug needs only the verdict. */
