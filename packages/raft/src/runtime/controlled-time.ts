@@ -100,7 +100,7 @@ export function wrap(owner: object | undefined, name: string, replacement: (orig
 
 /** Like `wrap`, for a getter that returns a bound method. */
 function wrapGetter(owner: object, name: string, replacement: (original: Method) => Method): Restore {
-  const { get }: { readonly get?: Method } = Object.getOwnPropertyDescriptor(owner, name) ?? {};
+  const get = Reflect.get(Object.getOwnPropertyDescriptor(owner, name) ?? {}, "get") as Method | undefined;
   // Fake timers replace the class with one that has no such getter.
   if (get === undefined) return () => undefined;
   return redefine(owner, name, {
