@@ -16,4 +16,6 @@ export const RELEASE_ONLY = [
   ...QUORATE.map((stem) => `packages/quorate/test/${stem}`),
   ...["drills", "fifty-starts"].map((stem) => `packages/raft/test/e2e/${stem}`),
   ...["seats", "simulate"].map((stem) => `examples/test/${stem}`),
+  // Packaging.
+  ...["publish", "published"].map((stem) => `test/architecture/${stem}`),
 ].map((stem) => `${stem}.slow.test.ts`);

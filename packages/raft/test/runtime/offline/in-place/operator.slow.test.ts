@@ -1,9 +1,8 @@
 /** Generated sequences of an operator's commands. operator.ts states the promises. */
-import { seedCount } from "@quorate/test-support";
 import { expect, test } from "vitest";
 import { Operator } from "./operator.js";
 
-const SEEDS = Number(process.env["RECOVERY_SEEDS"] ?? seedCount(20));
+const SEEDS = Number(process.env["RECOVERY_SEEDS"] ?? 20);
 const FIRST_SEED = Number(process.env["RECOVERY_FIRST_SEED"] ?? 1);
 
 const traces: string[] = [];
