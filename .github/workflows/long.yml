@@ -20,7 +20,7 @@ jobs:
           - { name: Simulator, steps: --only simulate --only power --only crash --only recovery --only reference }
           - {
               name: Other simulations,
-              steps: "--only '-- groups' --only '-- slow' --only store --only client-simulation --only drafts --only versioned --only deployment",
+              steps: "--only 'groups --first' --only slow --only store --only client-simulation --only drafts --only versioned --only deployment",
             }
           - { name: Seeded bugs, steps: --only mutants --only mutation }
           - { name: Memory, steps: --only guest --only memory --only growth --only heap }
