@@ -12,7 +12,7 @@ const BENCHMARKS = {
     program: "bench/dist/steady.js",
   },
   against: { about: "CPU time per commit, compared with an older revision", program: "bench/dist/against.js" },
-  calls: { about: "JavaScript function calls per put; fails above a limit", program: "bench/dist/calls.js" },
+  calls: { about: "JavaScript function calls per put, compared with the last release", program: "bench/dist/calls.js" },
   failover: { about: "how long writes pause after the leader is killed, compared with etcd", program: "bench/dist/failover.js" },
   "follower-restart": {
     about: "failed puts of etcd's Go client while a follower restarts, compared with etcd",
