@@ -26,6 +26,7 @@ const COPIED = [
   "tsconfig.base.json",
   "tsconfig.node.json",
   "vitest.config.ts",
+  "test/tools/ci/release-only.mjs",
   "test/tools/runner/count-reporter.ts",
   "test/compatibility/contract/files.mjs",
   "packages/test-support",
