@@ -12,7 +12,7 @@ import type { Entry, Index, Micros, Term } from "../../../core/types.js";
 import { executorOf, malformedEntry, type WithExecutor } from "../../api/executor.js";
 import { countSlots, Slots } from "../../api/slots.js";
 import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../../api/state-machine.js";
-import { type Clock, contextsOf } from "../../ports.js";
+import { type AsyncScope, type Clock, contextsOf } from "../../ports.js";
 import { type AppliedSlots, type SessionReply, type SessionStep, SessionTable } from "../session-table/table.js";
 import { freezeSessions } from "../session-table/table-codec.js";
 import { SLICE_MICROS } from "../shared/time-slices.js";
@@ -79,6 +79,8 @@ export class MachineRunner<Machine extends StateMachine> {
   /** The last entry that the state includes, at least in part. Null in the offline tools, which run no core to compare it with. */
   #index: Index | null = null;
   readonly #clock: Pick<Clock, "contexts" | "now">;
+  /** One scope serves all calls, because creating one would add 2% to the cost of a lone command. */
+  #scope: AsyncScope | null = null;
   #stepStart: Micros = 0;
 
   /** `context` is needed only for an on-disk state machine, and `clock` only where a long step would delay heartbeats. */
@@ -254,9 +256,11 @@ export class MachineRunner<Machine extends StateMachine> {
     return this.#accept(returned, batch);
   }
 
-  /** Each call has its own async scope, so that what it sets with `enterWith` ends with it. */
+  /** The scope restores the async context afterwards, so what a call sets with `enterWith` ends with it. */
   #call<Result>(method: string, { entries, commands }: Batch, body: () => Result): Result {
-    return guardApply(method, entries, commands, () => contextsOf(this.#clock).detached(body));
+    this.#scope ??= contextsOf(this.#clock).detached(() => contextsOf(this.#clock).capture());
+    const scope = this.#scope;
+    return guardApply(method, entries, commands, () => scope.runInAsyncScope(body, undefined));
   }
 
   #accept(returned: unknown, { entries, commands }: Batch): Results {
