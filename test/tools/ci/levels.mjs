@@ -29,8 +29,8 @@ const STATIC_CHECKS = [
   suite("install --from tarballs"),
 ];
 const QUICK_TESTS = "TESTS=quick npm test --silent";
-/** They include the released data, and a sample of each simulation. Half of their time is waiting, so two workers share each core. */
-const SLOW_TESTS = `TESTS=slow npm test --silent -- --maxWorkers $((2 * $(nproc))) ${SHARD}`;
+/** They include the released data, and a sample of each simulation. */
+const SLOW_TESTS = `TESTS=slow npm test --silent -- ${SHARD}`;
 
 /** The tests of logging out need Chromium's own protocol, so they are left out. */
 const PAGE_TESTS = ["playground/browser", "console/page", "console/login", "console/cluster"];
