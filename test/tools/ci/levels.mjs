@@ -1,7 +1,7 @@
 // The shell commands of the three levels above `npm test`. They do not depend on the commit or on the time left.
 import { LAST_RELEASE } from "@quorate/test-support";
 
-/** The seeded bugs take an hour, so they run in parts, and an interrupted check repeats only one. */
+/** The seeded bugs run in parts, so that an interrupted check repeats only one. */
 const MUTANT_PARTS = 4;
 /** The seeded bugs that the simulation of hosts must catch by itself, besides QU19, which has no other test. */
 const CAUGHT_ON_HOSTS = [

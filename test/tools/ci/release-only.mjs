@@ -1,5 +1,5 @@
-// The slow tests that CI leaves to the release check, because each starts dozens of processes or keeps a real cluster under load. CI covers
-// the same code with simulations, and with shorter tests on real processes. `TESTS=slow npm test` runs them too.
+// The slow tests that CI leaves to the release check, because each starts many processes, keeps a real cluster
+// under load, or tests the packaging. `TESTS=slow npm test` runs them too.
 
 const QUORATE = [
   // Real clusters under faults.

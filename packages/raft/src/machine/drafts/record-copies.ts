@@ -3,7 +3,7 @@
  * compared with their originals after the query, so a write fails the query as it does on a proxy.
  *
  * The frozen originals would be quicker still, but sloppy-mode code cannot tell that its writes to them have failed. A query gets
- * them only once its copies would crowd the heap.
+ * them only when it iterates over a Map (cursor.ts), or once its copies would crowd the heap.
  */
 
 import { HEAP_LIMIT } from "../../platform/process/heap-limit.js";
