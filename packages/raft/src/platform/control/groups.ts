@@ -4,11 +4,11 @@ import { promised } from "../../runtime/facade/promised.js";
 import { createRoute, type RoutedQuery, type RouteOptions, routedQueryOf } from "../../runtime/facade/route.js";
 import { deadline, submitRead } from "../../runtime/group/requests.js";
 import type { GroupHost } from "../../runtime/host/group-host.js";
-import { msUntil } from "../../runtime/host/host-view.js";
 import type { GroupRecord } from "../../runtime/host/lifecycle/group-files.js";
 import type { GroupLocation } from "../../runtime/host/locating/location.js";
 import { INSPECTION, type Inspection } from "../../runtime/host/routing/inspection.js";
 import type { StateMachine } from "../../runtime/index.js";
+import { msUntil } from "../../runtime/process/abortable-call.js";
 import type { ListedGroup } from "./protocol.js";
 import { inSlices } from "./slices.js";
 

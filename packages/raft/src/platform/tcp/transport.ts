@@ -12,7 +12,7 @@ import { randomBytes } from "node:crypto";
 import type { Channel, Occupant, PeerAddress, PeerHello, Transport, TransportHandler } from "../../runtime/ports.js";
 import { ProbeRefused } from "../../runtime/ports.js";
 import { decodeIdentity, IDENTIFY } from "../../runtime/wire/handshake.js";
-import { setTimeout } from "../process/fake-timers.js";
+
 import { freeBuffer } from "../process/free-buffer.js";
 import { type PeerSecurity, peerSecurityOf } from "../tls/peer-security.js";
 import { Exposure } from "./exposure.js";

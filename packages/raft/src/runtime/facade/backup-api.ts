@@ -93,7 +93,7 @@ export function backupApi<Machine extends StateMachine>(
         const isDirectory = yield* call<boolean>((done) => backup.inside.list("", (error) => done(null, error === null)));
         const [disk, path] = isDirectory ? [backup.inside, null] : [backup.disk, backup.name];
         const { group } = yield* backups.restoreGroup(run, name, disk, path, options);
-        return yield* run.wait<{ readonly node: Group<Machine> }>((done) => host.whenOpen(group, done));
+        return yield* host.whenOpen(run, group);
       });
       return apiOf(hosted);
     },

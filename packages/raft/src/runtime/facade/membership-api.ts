@@ -1,13 +1,16 @@
 /** The promise-based `Membership` of a node or a host. */
+
 import { checkOptionNames } from "../api/given-options.js";
 import type { ChangeOptions, Membership, MembershipProgress, MembershipResult, NewMember } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import { listOf, readOption, readOptions, recordLike, STRING } from "../api/option-rules.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
-import { notExecuted, unknownOutcome } from "../group/outcomes.js";
 import type { SubmitChange } from "../group/requests.js";
 import { contextsOf } from "../ports.js";
+import type { AbortableCall } from "../process/abortable-call.js";
+import { startCall } from "../process/abortable-call.js";
+import type { Task } from "../task.js";
 import { promised, rejecting } from "./promised.js";
 
 /** `addLearners` is not public. It lets `quorate member replace --all-groups` replace a learner with a learner in one change. */
@@ -23,20 +26,11 @@ export function membershipApi(node: Group, changeMembers: SubmitChange): Members
     const scope = contextsOf(node.clock).capture();
     const report = onProgress && ((progress: MembershipProgress) => scope.runInAsyncScope(onProgress, undefined, progress));
     const asked = { expectedIndex, timeoutMs, onProgress: report, untilCommitted: waitFor === "committed", force };
-    return promised(node, signal, (settle) => {
-      let isAborted = false;
-      let abandon = (): void => {
-        isAborted = true;
-        settle(notExecuted("aborted", "the signal was aborted before the request was made"), null);
-      };
-      node.hostProcess.checkPeers(addressesIn(wanted), (refusal) => {
-        if (isAborted) return;
-        if (refusal !== null) return settle(refusal, null);
-        const stop = changeMembers(wanted, asked, settle);
-        abandon = () => stop?.(unknownOutcome("aborted", "the signal was aborted; the change is still in progress"));
-      });
-      return () => abandon();
-    });
+    const body = function* (call: AbortableCall): Task<MembershipResult> {
+      yield* call.wait((done) => node.hostProcess.checkPeers(addressesIn(wanted), done));
+      return yield* call.request((done) => changeMembers(wanted, asked, done));
+    };
+    return promised(node, signal, (settle) => startCall(node, {}, body, settle));
   }
 
   const change = (wanted: WantedChange, options: ChangeOptions | undefined): Promise<MembershipResult> =>

@@ -1,4 +1,5 @@
 /** Builds `host.objects`. The host provides a `KindPort` for each kind, and the kind's definition adds the typed calls. */
+
 import { RaftError } from "../api/errors.js";
 import { shown } from "../api/given-options.js";
 import type { RaftNode } from "../api/node.js";
@@ -6,10 +7,14 @@ import { optionsOf } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { deadline } from "../group/requests.js";
 import type { GroupHost } from "../host/group-host.js";
-import { msUntil } from "../host/host-view.js";
+import type { Removed } from "../host/list/group-calls.js";
+import type { GroupList } from "../host/list/group-list.js";
 import { readOnceRestored } from "../host/list/restore-waits.js";
 import type { GroupLocation } from "../host/locating/location.js";
 import { groupOfObject, nameOfObject, nameTaken, noSuchObject } from "../host/objects/names.js";
+import type { AbortableCall } from "../process/abortable-call.js";
+import { msUntil, startCall } from "../process/abortable-call.js";
+import type { Task } from "../task.js";
 import { promised } from "./promised.js";
 import { createRoute, type GroupRoute, type RouteOptions } from "./route.js";
 
@@ -43,29 +48,32 @@ export function objectsApi<Machine extends StateMachine>(parts: Parts<Machine>, 
 function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<Machine>, kind: string): KindPort {
   const { root } = host;
 
+  /** `read` sees the list once no restore can still bring `name`. */
+  function reading<T>(name: string, { timeoutMs, signal }: RequestOptions, read: (groups: GroupList) => T): Promise<T> {
+    const body = function* (call: AbortableCall): Task<T> {
+      return read(yield* readOnceRestored(call, root, name));
+    };
+    return promised<T>(root, signal, (settle) => startCall(root, { expiresAt: deadline(root, timeoutMs) }, body, settle));
+  }
+
   /** An object that is being removed still exists, because it may acknowledge writes. */
   async function list(options?: RequestOptions): Promise<string[]> {
-    const { timeoutMs, signal } = optionsOf("list", options);
-    const names = await promised<string[]>(root, signal, (settle) =>
-      readOnceRestored(root, "", deadline(root, timeoutMs), (error, groups) => {
-        const records = groups && [...groups.groups, ...groups.removing.values()];
-        settle(error, records?.filter((record) => record.kind === kind).map(nameOfObject) ?? null);
-      }),
-    );
-    return names.sort();
+    const records = await reading("", optionsOf("list", options), ({ groups, removing }) => [...groups, ...removing.values()]);
+    return records
+      .filter((record) => record.kind === kind)
+      .map(nameOfObject)
+      .sort();
   }
 
   /** Resolves with the name of the object's group, if the object exists. */
-  function existing(name: string, { timeoutMs, signal }: RequestOptions): Promise<string> {
+  function existing(name: string, options: RequestOptions): Promise<string> {
     const object = groupOfObject(kind, name);
-    return promised<string>(root, signal, (settle) =>
-      readOnceRestored(root, object.name, deadline(root, timeoutMs), (error, groups) => {
-        const record = groups?.find(object.name) ?? groups?.findRemoving(object.name) ?? null;
-        if (record === null) settle(error ?? noSuchObject(object), null);
-        else if (record.kind === kind) settle(null, record.name);
-        else settle(nameTaken(record), null);
-      }),
-    );
+    return reading(object.name, options, (groups) => {
+      const record = groups.find(object.name) ?? groups.findRemoving(object.name);
+      if (record === null) throw noSuchObject(object);
+      if (record.kind !== kind) throw nameTaken(record);
+      return record.name;
+    });
   }
 
   async function remove(name: string, given?: Parameters<KindPort["remove"]>[1]): Promise<void> {
@@ -73,7 +81,7 @@ function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<
     const expiresAt = deadline(root, options.timeoutMs);
     const found = await existing(name, options);
     const removal = { force: options.force, timeoutMs: msUntil(root, expiresAt) };
-    await promised<true>(root, options.signal, (settle) => host.remove(found, removal, settle));
+    await promised<Removed>(root, options.signal, (settle) => host.remove(found, removal, settle));
   }
 
   async function replica(name: string, options: RequestOptions): Promise<RaftNode> {

@@ -1,10 +1,12 @@
 /** The promise-based calls of ../host/placement, which raft-host.ts includes in `RaftHost`. */
+
 import type { AbortSignalLike } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import { readOption, STRING } from "../api/option-rules.js";
 import type { Group } from "../group/group.js";
 import { settleNow } from "../group/outcomes.js";
 import { type SubmitChange, submitChange } from "../group/requests.js";
+import type { RetireCalls } from "../host/departures/retire-calls.js";
 import type { Root } from "../host/host-view.js";
 import type { Placer } from "../host/placement/placer.js";
 import type { RetirementProgress } from "../host/placement/status.js";
@@ -22,7 +24,7 @@ export interface RetireOptions {
 }
 
 export function retirementApi(
-  { root, placer }: { readonly root: Root; readonly placer: Placer },
+  { root, retireCalls }: { readonly root: Root; readonly retireCalls: RetireCalls },
   warn: (message: string) => void,
 ): Record<"retire" | "cancelRetirement", (name: string, options?: RetireOptions) => Promise<void>> {
   return {
@@ -37,12 +39,12 @@ export function retirementApi(
           warn(`retire: onProgress threw an error: ${asError(error).message}`);
         }
       };
-      await promised<true>(root, signal, (settle) => placer.retire(name, { timeoutMs, onProgress: report }, settle));
+      await promised<true>(root, signal, (settle) => retireCalls.retire(name, { timeoutMs, onProgress: report }, settle));
     },
     async cancelRetirement(name, options) {
       readOption("the name", STRING, name);
       const { timeoutMs, signal } = optionsOf("cancelRetirement", options);
-      await promised<true>(root, signal, (settle) => placer.cancelRetirement(name, timeoutMs, settle));
+      await promised<true>(root, signal, (settle) => retireCalls.cancel(name, timeoutMs, settle));
     },
   };
 }

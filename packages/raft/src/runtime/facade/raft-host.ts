@@ -21,6 +21,7 @@ import { GroupHost, type GroupHostOptions } from "../host/group-host.js";
 import type { HoldWeakly } from "../host/lifecycle/foreign-nodes.js";
 import type { HostedGroup } from "../host/lifecycle/local-groups.js";
 import { MAX_GROUPS } from "../host/list/capacity.js";
+import type { Removed } from "../host/list/group-calls.js";
 import { GroupList } from "../host/list/group-list.js";
 import type { GroupLocation } from "../host/locating/location.js";
 import { placementMetricsOf } from "../host/placement/metrics.js";
@@ -441,7 +442,7 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
     removeGroup: async (name, options) => {
       checkGroupName(name);
       const { timeoutMs, signal, force } = optionsOf("removeGroup", options);
-      await promised<true>(host.root, signal, (settle) => host.remove(name, { timeoutMs, force }, settle));
+      await promised<Removed>(host.root, signal, (settle) => host.remove(name, { timeoutMs, force }, settle));
     },
     rebuildReplica: async (group, name, options) => {
       checkGroupName(group);

@@ -333,7 +333,7 @@ export type SubmitChange = (
   wanted: WantedChange,
   options: SubmitChangeOptions,
   settle: Settle<MembershipResult>,
-) => ((error: RaftError) => void) | null;
+) => GiveUp | null;
 
 /** Requests a membership change. Abandoning the request stops the wait, but not the change. */
 export function submitChange(
@@ -341,7 +341,7 @@ export function submitChange(
   wanted: WantedChange,
   options: SubmitChangeOptions,
   settle: Settle<MembershipResult>,
-): ((error: RaftError) => void) | null {
+): GiveUp | null {
   const membership = node.running?.membership ?? null;
   const refusal = refuseIfStopped(node) ?? checkChange(wanted);
   if (refusal !== null) return settleNow(settle, refusal);

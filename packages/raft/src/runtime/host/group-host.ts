@@ -12,7 +12,7 @@
 
 import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
-import type { Index, MemberId, Micros } from "../../core/types.js";
+import type { Index, Micros } from "../../core/types.js";
 import type { NodeEvent } from "../api/node.js";
 import { DAY_MS } from "../api/node-call-options.js";
 import type { KindHooks } from "../api/object-kinds.js";
@@ -23,10 +23,12 @@ import type { GiveUp, Settle } from "../group/outcomes.js";
 import { deadline, type SubmitChange, submitChange, submitRead } from "../group/requests.js";
 import { GROUP } from "../log/group-log.js";
 import type { Ports } from "../ports.js";
+import type { AbortableCall } from "../process/abortable-call.js";
 import type { Directory } from "../process/data-directory.js";
+import type { Exchange } from "../process/exchange.js";
 import { type HostParts, ProcessResources } from "../process/process-resources.js";
 import { OneByOne, perform, runTask, type Task, together } from "../task.js";
-import type { GroupReport, HostNote } from "../wire/notes.js";
+import type { GroupReport } from "../wire/host-notes.js";
 import { BackupCalls } from "./backups/backup-calls.js";
 import { jobsOf } from "./backups/jobs.js";
 import { Transfers } from "./backups/transfers.js";
@@ -34,6 +36,7 @@ import { ConfirmedLeaders } from "./departures/confirmed-leaders.js";
 import { Farewell } from "./departures/farewell.js";
 import { HostRemoval } from "./departures/host-removal.js";
 import { MarkGuard } from "./departures/marks.js";
+import { RetireCalls } from "./departures/retire-calls.js";
 import { Retirements } from "./departures/retirements.js";
 import { WaitingRemoval } from "./departures/waiting-removal.js";
 import { GroupCensus } from "./health/group-census.js";
@@ -105,7 +108,9 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly surveys: GroupSurveys;
   readonly locator: GroupLocator;
   readonly routing: Routing;
+  readonly exchange: Exchange;
   readonly placer: Placer;
+  readonly retireCalls: RetireCalls;
   readonly rebuilds: RebuildCalls;
   readonly transfers: Transfers;
   readonly backups: BackupCalls;
@@ -148,6 +153,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.root = root;
 
     const { clock, disk } = ports;
+    const { exchange } = this.#process;
+    this.exchange = exchange;
     const directory = (): Directory | null => this.#process.directory;
     this.#markNotices = new MarkNotices(root);
     const phases = this.#phases;
@@ -161,7 +168,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       holdWeakly: options.holdWeakly ?? holdStrongly,
       kinds: options.kinds,
     });
-    const confirmations = new RemovalConfirmations(root);
+    const confirmations = new RemovalConfirmations(root, exchange);
     const onRemoved = (through: Index): void => confirmations.confirm(through);
     this.#local = local;
     this.#confirmations = confirmations;
@@ -169,6 +176,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const { census } = this;
     this.#reconciler = new Reconciler({
       root,
+      exchange,
       census,
       local,
       phases,
@@ -181,13 +189,13 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       endFills: (isMeant) => this.transfers.endFills(isMeant),
       onStopped: () => this.#removals.stopped(),
     });
-    const removals = new Removals(root, this.#reconciler.stops);
+    const removals = new Removals(root, exchange, this.#reconciler.stops);
     this.#removals = removals;
 
     this.leaders = new ConfirmedLeaders(this);
     this.guard = new MarkGuard(root);
-    this.farewell = new Farewell(root, () => this.routing.lastCallAt);
-    this.surveys = new GroupSurveys(this);
+    this.farewell = new Farewell(root, exchange, () => this.routing.lastCallAt);
+    this.surveys = new GroupSurveys(this, exchange);
     this.locator = new GroupLocator(this, this.surveys);
     this.routing = new Routing(this, {
       locator: this.locator,
@@ -197,13 +205,20 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const capacity = new Capacity(this, options.maxGroups);
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
     this.placer = placer;
+    this.retireCalls = new RetireCalls({ root, placer });
     this.#calls = new GroupCalls({ root, local, removals, confirmations, capacity, placer });
     const newNode = (record: GroupRecord): Group => this.#newNode(record, true);
-    const transfers = new Transfers(root, jobsOf({ root, local, phases, reserve, directory, newNode }));
+    const transfers = new Transfers(root, exchange, jobsOf({ root, local, phases, reserve, directory, newNode }));
     this.transfers = transfers;
     this.backups = new BackupCalls(this, { root, calls: this.#calls, capacity, placer, transfers });
-    this.#rebuildSteps = new RebuildSteps({ root, local, phases, failureOf: (group) => this.#reconciler.failureOf(group) });
-    this.rebuilds = new RebuildCalls({ root, steps: this.#rebuildSteps });
+    this.#rebuildSteps = new RebuildSteps({
+      root,
+      exchange,
+      local,
+      phases,
+      failureOf: (group) => this.#reconciler.failureOf(group),
+    });
+    this.rebuilds = new RebuildCalls({ root, exchange });
     this.#warnings = new HostWarnings(this);
   }
 
@@ -230,7 +245,6 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       others: (find) => this.#reconciler.findGroups(find),
       purge: { idleData: () => this.#reconciler.idleData(), eraseNames: () => this.#reconciler.eraseNames() },
       stoppedGroups: () => this.#stoppedGroups(),
-      onNote: (from, note) => this.#received(from, note),
       onRoutedNote: (from, note) => this.routing.received(from, note),
       onStrayMessage: (group, summoner) => this.#reconciler.onMessageFor(group, summoner),
       onConnected: (name) => {
@@ -266,17 +280,6 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
         return warnings().reasonToKeepData;
       },
     };
-  }
-
-  #received(from: MemberId, note: HostNote): void {
-    if (note.kind === "removedThrough") this.#confirmations.received(from, note.index);
-    else if (note.kind === "groupsStopped") this.#removals.received(from, note.reports);
-    else if (note.kind === "leave" || note.kind === "idle") this.farewell.received(from, note);
-    else if (note.kind === "placement") this.placer.announcements.received(from, note);
-    else if (note.kind === "exclusionQuery" || note.kind === "excluded") this.#reconciler.exclusions.received(from, note);
-    else if (note.kind === "rebuildQuery" || note.kind === "rebuildResponse") this.rebuilds.received(from, note);
-    else if (note.kind === "transferRequest" || note.kind === "transferReply") this.transfers.received(from, note);
-    else if (note.kind !== "marked") this.surveys.received(from, note);
   }
 
   #warningsOfHost(): readonly string[] {
@@ -476,9 +479,11 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   ): GiveUp | null =>
     locateByName({ root: this.root, local: this.#local, locator: this.locator }, { name, refresh, timeoutMs }, settle);
 
-  /** Settles with a listed group's node, once that is open. */
-  whenOpen(group: number, settle: Settle<HostedGroup<Machine>>): void {
-    this.#local.waiters.whenOpen(group, deadline(this.root, DAY_MS), "executed", settle);
+  /** Returns a listed group's node, once that is open. An interruption ends it with the error of `call`. */
+  whenOpen(call: AbortableCall, group: number): Task<HostedGroup<Machine>> {
+    return call.detached((own) => this.#local.waiters.whenOpen(own, group, "executed"), {
+      expiresAt: deadline(this.root, DAY_MS),
+    });
   }
 
   /** Closes all groups, transferring leadership first if requested, and then closes the shared resources. */

@@ -1,12 +1,14 @@
 /** What the parts of a host may read of it, and how they name its groups and hosts in messages. */
+
 import { invariant } from "../../core/invariants.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
 import type { KindHooks } from "../api/object-kinds.js";
 import type { Group } from "../group/group.js";
+import { submitRead } from "../group/requests.js";
 import { memberName } from "../member-id.js";
-import { perform, type Task } from "../task.js";
-import type { GroupReport, HostNote } from "../wire/notes.js";
-import { encodeNote } from "../wire/payload.js";
+import type { AbortableCall } from "../process/abortable-call.js";
+import type { Task } from "../task.js";
+import type { GroupReport } from "../wire/host-notes.js";
 import type { GroupCensus } from "./health/group-census.js";
 import type { GroupRecord } from "./lifecycle/group-files.js";
 import type { GroupList } from "./list/group-list.js";
@@ -94,38 +96,27 @@ export function isHostDown(root: Root, id: MemberId): boolean {
   return id !== ownIdOf(root) && root.hostProcess.isDown(id);
 }
 
-/** The note is dropped if that host is not connected. */
-export function sendToHost({ hostProcess }: Root, to: MemberId, note: HostNote): void {
-  const { peers } = hostProcess;
-  const connection = peers.connectionTo(to, "main");
-  if (connection !== null && peers.send(connection, encodeNote(0, note))) hostProcess.flush();
-}
-
 /** The duration of `count` election timeouts. */
 export function electionTimeouts(root: Root, count: number): Micros {
   return count * root.options.electionTimeoutMs * 1000;
 }
 
-/** The `timeoutMs` of a step that must end by `expiresAt`. */
-export function msUntil({ clock }: Root, expiresAt: Micros): number {
-  return Math.max(1, (expiresAt - clock.now()) / 1000);
+/** Reads the list linearizably, as a step of `call`. */
+export function readList(call: AbortableCall, root: Root, timeoutMs?: number): Task<GroupList> {
+  return call.wait((done) => submitRead(root, "linearizable", timeoutMs, done));
 }
 
-/** Waits for a heartbeat interval, or until group 0 stops. A loop must check for that, or it would spin. */
-export function pause({ timers, options, whenStopped, hasStopped }: Root): Task<void> {
-  return perform((done) => {
-    if (hasStopped) return done(null);
-    const resume = (): void => {
-      timer.cancel();
-      if (whenStopped.delete(resume)) done(null);
-    };
-    const timer = timers.after(options.heartbeatIntervalMs * 1000, resume);
-    whenStopped.add(resume);
-  });
+/** Like `readList`, but the read enforces the call's deadline, and its own error says what it was waiting for. */
+export function requestList(call: AbortableCall, root: Root): Task<GroupList> {
+  return call.request((done) => submitRead(root, "linearizable", call.timeoutMs, done));
 }
 
 /** The delay before retrying a change to the directory that failed, for example for lack of space. */
 export const RETRY_MICROS = 1_000_000;
+
+export function chunksOf<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, index) => items.slice(index * size, (index + 1) * size));
+}
 
 const MAX_NAMED = 5;
 

@@ -4,7 +4,7 @@ import type { MemberId, Micros } from "../../core/types.js";
 import type { PeerHello } from "../ports.js";
 import type { Task } from "../task.js";
 import type { Summoner } from "../wire/messages.js";
-import type { Echo, HostNote } from "../wire/notes.js";
+import type { Echo } from "../wire/notes.js";
 import type { RoutedNote } from "../wire/routed-notes.js";
 import type { DirectoryOptions, FindOthers } from "./data-directory.js";
 
@@ -46,7 +46,6 @@ export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   readonly purge?: HostPurge;
   /** The numbers of the groups whose local replica has failed, been closed, or cannot be started. */
   readonly stoppedGroups?: () => readonly number[];
-  readonly onNote?: (from: MemberId, note: HostNote) => void;
   readonly onRoutedNote?: (from: PeerHello, note: RoutedNote) => void;
   /** A Raft message has arrived for a group that does not run here, and was dropped. */
   readonly onStrayMessage?: (group: number, summoner: Summoner | null) => void;

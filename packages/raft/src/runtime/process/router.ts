@@ -1,14 +1,15 @@
 /** Decodes what arrives from other processes, and passes each payload to the group or the part of the process that it is for. */
+
 import type { MemberId, Micros } from "../../core/types.js";
 import type { NodeOptions } from "../api/options.js";
 import { GROUP } from "../log/group-log.js";
 import { memberOf } from "../member-id.js";
 import type { Clock, Hello, PeerHello } from "../ports.js";
 import { isRequestToLeader, summonerOf } from "../wire/messages.js";
-import type { PurgeNote } from "../wire/notes.js";
 import { decodePayload, encodeNote, isHostNote } from "../wire/payload.js";
 import { isRoutedNote } from "../wire/routed-notes.js";
 import type { ClusterBootstrap } from "./cluster-bootstrap.js";
+import type { Exchange } from "./exchange.js";
 import type { ManyGroups, PeerWatch } from "./many-groups.js";
 import type { Peers } from "./peers.js";
 import type { RunningGroups } from "./running-groups.js";
@@ -26,7 +27,7 @@ export interface RouterParts {
   readonly manyGroups: ManyGroups | null;
   readonly watch: PeerWatch | null;
   readonly flush: () => void;
-  readonly onPurgeNote: (from: MemberId, note: PurgeNote) => void;
+  readonly exchange: Exchange;
 }
 
 export class Router {
@@ -54,10 +55,8 @@ export class Router {
     if (decoded.kind === "echo") return watch?.noteAlive(memberOf(hello), decoded);
     peers.noteActivity(hello);
     if (decoded.kind === "address") return peers.noteAddress(hello, decoded.address);
-    if (isHostNote(decoded)) return manyGroups?.onNote?.(memberOf(hello), decoded);
+    if (isHostNote(decoded)) return this.#parts.exchange.received(memberOf(hello), decoded);
     if (isRoutedNote(decoded)) return manyGroups?.onRoutedNote?.(hello, decoded);
-    if (decoded.kind === "purgeRequest" || decoded.kind === "purgeResponse")
-      return this.#parts.onPurgeNote(memberOf(hello), decoded);
     if (decoded.kind === "founding") return bootstrap.received(hello, decoded.notice);
     if (decoded.kind === "peerLog" && decoded.group === GROUP) this.#notePriority(memberOf(hello), decoded.peerLog.priority);
     groups.deliverNews(decoded.group);

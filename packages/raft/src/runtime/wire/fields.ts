@@ -52,6 +52,21 @@ export function listOf<T>(item: Field<T>, max: number, what: string): Field<read
   };
 }
 
+/** Like `listOf`, but the count is always a u32. */
+export function u32List(max: number): Field<readonly number[]> {
+  return {
+    write(writer, values) {
+      writer.u32(values.length);
+      for (const value of values) writer.u32(value);
+    },
+    read(reader) {
+      const values: number[] = [];
+      for (let left = reader.count(4, max); left > 0; left -= 1) values.push(reader.u32());
+      return values;
+    },
+  };
+}
+
 /** A value that takes no bytes, because it is the same in every message of this kind. */
 export function constant<const T>(value: T): Field<T> {
   return { write: () => undefined, read: () => value };
@@ -99,8 +114,10 @@ export function optional<T>(field: Field<T>): Field<T | null> {
   };
 }
 
+export type Fields<T> = { readonly [Name in keyof T]: Field<T[Name]> };
+
 /** The fields in the order in which they are listed. */
-export function struct<T extends object>(fields: { readonly [Name in keyof T]: Field<T[Name]> }): Field<T> {
+export function struct<T extends object>(fields: Fields<T>): Field<T> {
   const all = (Object.keys(fields) as (keyof T)[]).map((name) => ({ name, field: fields[name] as Field<unknown> }));
   return {
     write(writer, value) {
@@ -113,3 +130,21 @@ export function struct<T extends object>(fields: { readonly [Name in keyof T]: F
     },
   };
 }
+
+/** The type of a field's values. */
+export type ValueOf<Layout> = Layout extends Field<infer T> ? Readonly<T> : never;
+
+/** A row in a table of notes. Numbers are never reassigned, and those below 64 belong to the core's messages. */
+export interface NoteRow<Body> {
+  readonly number: number;
+  readonly body: Field<Body>;
+}
+
+export function note<Body extends object>(number: number, fields: Fields<Body>): NoteRow<Body> {
+  return { number, body: struct(fields) };
+}
+
+/** The notes of a table, each with its key as `kind`. */
+export type NotesIn<Table> = {
+  [Kind in keyof Table]: Table[Kind] extends NoteRow<infer Body> ? Readonly<{ kind: Kind } & Body> : never;
+}[keyof Table];

@@ -1,6 +1,13 @@
-/** The contents of the notes that runtimes exchange. payload.ts encodes them. */
+/** The notes that groups and processes exchange, with their numbers and layouts. host-notes.ts and routed-notes.ts have the others. */
+
+import { DecodeError } from "../../core/bytes.js";
 import type { Configuration } from "../../core/membership/configuration.js";
-import type { Index, LogPosition, MemberId, Micros, Term } from "../../core/types.js";
+import { decodeConfiguration, encodeConfiguration, MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
+import type { Index, LogPosition, MemberId, Term } from "../../core/types.js";
+import type { CodeVersion } from "../api/executor.js";
+import { flag, listOf, type NotesIn, note, struct, text, u8, u32, u32List, u64 } from "./fields.js";
+import { founders } from "./handshake.js";
+import { MAX_MEMBER_ID_BYTES } from "./messages.js";
 
 /** An initial member that this node has heard of, with its incarnation. */
 export interface FounderRecord {
@@ -45,181 +52,96 @@ export interface Mismatch {
   readonly reports: readonly { readonly member: MemberId; readonly checksum: number }[];
 }
 
-export type DivergenceNote =
-  | { readonly kind: "results"; readonly run: ResultRun }
-  | { readonly kind: "mismatches"; readonly term: Term; readonly mismatches: readonly Mismatch[] };
-
-/** A group's voters, according to one host's log. */
-export interface GroupReport {
-  readonly group: number;
-  /** False if the group has stopped on that host. */
-  readonly isRunning: boolean;
-  /** The end of that log, which shows whose configuration is the latest. */
-  readonly lastIndex: Index;
-  readonly lastTerm: Term;
-  readonly voters: readonly MemberId[];
-  readonly votersOutgoing: readonly MemberId[];
-}
-
-/** Promises that a host never runs a group again (host/list/removal-verdict.ts). */
-export interface StopReport {
-  readonly group: number;
-  /** Null if the host knows nothing of the group's log. */
-  readonly log: GroupReport | null;
-  /** False if the host may have acknowledged entries that `log` does not cover, as when its log is damaged or was never loaded. */
-  readonly isComplete: boolean;
-  /** The leader that may still hold a lease on the host's promise: "" if that could be any, and null if there is none. */
-  readonly promisedTo: MemberId | null;
-}
-
-/** A host asks the others for all their groups, or for the listed ones. `remaining` counts the reports in later notes. */
-export type SurveyNote =
-  | { readonly kind: "groupsRequest"; readonly requestId: number }
-  | { readonly kind: "groupsQuery"; readonly requestId: number; readonly groups: readonly number[] }
-  /**
-   * Asks for the groups that the recipient leads, with all their members in place of the voters. It reports only leaders that were
-   * confirmed after it had applied this index of the list.
-   */
-  | { readonly kind: "leadersQuery"; readonly requestId: number; readonly revision: Index }
-  /** Precedes a response. */
-  | { readonly kind: "replicaCount"; readonly count: number }
-  | {
-      readonly kind: "groupsResponse";
-      readonly requestId: number;
-      readonly remaining: number;
-      readonly reports: readonly GroupReport[];
-    };
-
-/** A liveness message that also shows how far its sender lags behind. Each time is only compared with the clock that it came from. */
-export interface Echo {
-  readonly kind: "echo";
-  readonly sentAt: Micros;
-  /** The sender has reacted to everything that preceded the recipient's echo with this `sentAt`. */
-  readonly handledThrough: Micros;
-}
-
-/** The groups that one host leads, and that still have to move. */
-export interface Backlog {
-  readonly groups: number;
-  /** How many of them cannot move, and a sample of those. */
-  readonly stuck: number;
-  readonly stuckGroups: readonly { readonly name: string; readonly reason: string }[];
-}
-
-/** A host's announcement (host/placement/announcements.ts). */
-export interface PlacementNote {
-  readonly kind: "placement";
-  /** The note applies only to the process that sent it. */
-  readonly boot: number;
-  /** The sender's option: 0 and "" if it is not set. */
-  readonly replicas: number;
-  readonly zone: string;
-  /** Always true. Release 0.14.0 places nothing on a host that sends false. */
-  readonly isMarked: boolean;
-  /** The revision of the placement for which the backlogs are complete, or 0. */
-  readonly revision: Index;
-  readonly replicaCount: number;
-  readonly leaders: number;
-  readonly backlog: Backlog;
-  /** For each retiring host, the part of the backlog that lists it. */
-  readonly retiring: readonly { readonly id: MemberId; readonly backlog: Backlog }[];
-}
-
-/** Asks a host that is about to be removed to report not ready, or responds that it no longer gets calls. */
-export type FarewellNote = { readonly kind: "leave" } | { readonly kind: "idle" };
-
 /** What a former member keeps of a group: a leader's committed configuration that excludes it, and the end of that leader's log. */
 export interface Tombstone {
   readonly configuration: Configuration;
   readonly last: LogPosition;
 }
 
-/** A host asks the leaders of these groups whether it may delete its data (host/lifecycle/exclusions.ts). Only a yes is sent. */
-export type ExclusionNote =
-  | { readonly kind: "exclusionQuery"; readonly requestId: number; readonly groups: readonly number[] }
-  | { readonly kind: "excluded"; readonly requestId: number; readonly subject: number; readonly tombstone: Tombstone };
+/** Group files store it too. */
+export const TOMBSTONE = struct<Tombstone>({
+  configuration: {
+    write: (writer, value) => writer.blob(encodeConfiguration(value)),
+    read(reader) {
+      const value = decodeConfiguration(reader.blob());
+      if (value === null) throw new DecodeError("has a tombstone without members");
+      return value;
+    },
+  },
+  last: struct({ index: u64, term: u64 }),
+});
 
-export const REBUILD_STEPS = ["check", "remove", "addVoter", "addLearner"] as const;
-export type RebuildStep = (typeof REBUILD_STEPS)[number];
-
-/** Asks a group's leader, and the host `member`, for one step of rebuilding that host's replica (host/rebuilding). */
-export interface RebuildQuery {
-  readonly kind: "rebuildQuery";
-  readonly requestId: number;
-  readonly subject: number;
-  readonly member: MemberId;
-  readonly step: RebuildStep;
+/**
+ * The first note for each group on a new connection, which reports where the sender's durable log ends. It is repeated when the
+ * priority changes.
+ */
+export interface PeerLog {
+  readonly lastIndex: Index;
+  readonly lastTerm: Term;
+  /** True if part of the log is lost, which withdraws all acknowledgements above `lastIndex`. */
+  readonly recovering: boolean;
+  /** The sender's priority as a leader; 0 to 100. */
+  readonly priority: number;
+  /**
+   * True if the sender knows of a committed configuration that listed it. Such a node is not readmitted if its name is added
+   * again.
+   */
+  readonly wasMember: boolean;
 }
 
-/** A step that is `busy` will end by itself. One that is `blocked` may, and one that is `refused` will not. */
-export const REBUILD_STATES = ["done", "busy", "blocked", "refused"] as const;
+export const MAX_FAILURE_CHARACTERS = 2000;
+/** A leader ignores further mismatches. It records only the first one between two members, so few clusters can reach this limit. */
+export const MAX_MISMATCHES = 8;
+/** A run of checksums never spans two blocks of entries. */
+const MAX_RUN_CHECKSUMS = 256;
 
-export interface RebuildStatus {
-  readonly is: (typeof REBUILD_STATES)[number];
-  /** Why the step is not done. */
-  readonly reason: string;
-  /** Only in the leader's response to a check. */
-  readonly isLearner: boolean;
-}
+const address = text(256);
+const mismatch = struct<Mismatch>({
+  index: u64,
+  reports: listOf(struct({ member: text(MAX_MEMBER_ID_BYTES), checksum: u32 }), MAX_MEMBERS, "members"),
+});
 
-export interface RebuildResponse {
-  readonly kind: "rebuildResponse";
-  readonly requestId: number;
-  readonly party: "leader" | "replica";
-  readonly status: RebuildStatus;
-}
+/** Notes that concern one group. */
+export const GROUP_NOTES = {
+  peerLog: note(64, {
+    peerLog: struct<PeerLog>({ lastIndex: u64, lastTerm: u64, recovering: flag, priority: u8, wasMember: flag }),
+  }),
+  /** Tells a connected peer that the committed configuration at this index excludes it. */
+  notAMember: note(66, { configurationIndex: u64 }),
+  appliedBlock: note(68, { block: struct<AppliedBlock>({ through: u64, checksum: u32 }) }),
+  /** The sender's process does not host this group, or no longer does. */
+  noSuchGroup: note(70, {}),
+  /** Announces that a member's address differs from the one in the log. */
+  moved: note(71, { moved: struct<Moved>({ id: text(MAX_MEMBER_ID_BYTES), address }) }),
+  /** The version of the sender's `defineMachine` definition. */
+  codeVersion: note(72, { code: struct<CodeVersion>({ version: u32, allowed: u32 }) }),
+  results: note(73, { run: struct<ResultRun>({ first: u64, checksums: u32List(MAX_RUN_CHECKSUMS) }) }),
+  mismatches: note(74, { term: u64, mismatches: listOf(mismatch, MAX_MISMATCHES, "mismatches") }),
+  /** The microseconds that a versioned leader takes to run a command (group/admission/cost.ts). */
+  runCost: note(77, { mean: u64, proven: u64 }),
+  /** The sender's replica is about to stop, and must not be given the leadership. */
+  replicaClosing: note(84, {}),
+  migrationFailed: note(85, { failure: struct<MigrationFailure>({ version: u32, message: text(4 * MAX_FAILURE_CHARACTERS) }) }),
+  /** Precedes a forwarded membership change that has `force` (group/membership/sole-initial-member.ts). */
+  forceChange: note(87, { requestId: u64 }),
+  /** Refuses a forwarded change that adds a voter, because the leader would bootstrap again if it lost its disk. */
+  joinRequired: note(88, { requestId: u64 }),
+};
 
-export type RebuildNote = RebuildQuery | RebuildResponse;
+/** Notes between processes, which apply to all their groups. They are sent as group 0. */
+export const PROCESS_NOTES = {
+  founding: note(65, { notice: struct<FoundingNotice>({ founded: flag, records: founders }) }),
+  /** The sender's address. It is sent first on a connection, so that a process that does not list the sender can respond. */
+  address: note(67, { address }),
+  alive: note(69, {}),
+  /**
+   * A liveness message that also shows how far its sender lags behind. Each time is only compared with the clock that it came from.
+   * The sender has reacted to everything that preceded the recipient's echo whose `sentAt` is `handledThrough`.
+   */
+  echo: note(81, { sentAt: u64, handledThrough: u64 }),
+};
 
-export const FINDING_KINDS = ["member", "replica", "file", "database", "session"] as const;
-
-/** A place that a member could not purge (`OutOfReach`). */
-export interface PurgeFinding {
-  readonly kind: (typeof FINDING_KINDS)[number];
-  readonly message: string;
-}
-
-/** Asks a member to purge its directory (process/purge/purge-calls.ts). `findings` is null until it has finished. */
-export type PurgeNote =
-  | { readonly kind: "purgeRequest"; readonly requestId: number }
-  | { readonly kind: "purgeResponse"; readonly requestId: number; readonly findings: readonly PurgeFinding[] | null };
-
-/** What a transfer does with its group (host/backups/jobs.ts). */
-export const TRANSFER_JOBS = ["backup", "localBackup", "fill", "fillAndLoad", "serve"] as const;
-export type TransferJob = (typeof TRANSFER_JOBS)[number];
-
-/** One step of a transfer (host/backups/transfers.ts). Its chunks are numbered from 1, and a ping repeats the latest number. */
-export interface TransferRequest {
-  readonly kind: "transferRequest";
-  readonly requestId: number;
-  readonly sequence: number;
-  readonly job: TransferJob;
-  readonly subject: number;
-  readonly step: "chunk" | "ping" | "cancel";
-  readonly data: Uint8Array;
-}
-
-export interface TransferReply {
-  readonly kind: "transferReply";
-  readonly requestId: number;
-  readonly sequence: number;
-  /** `busy` only responds to a ping. With `failed`, the data is the reason. */
-  readonly status: "more" | "done" | "busy" | "failed";
-  readonly data: Uint8Array;
-}
-
-export type TransferNote = TransferRequest | TransferReply;
-
-/** The notes that only hosts exchange. */
-export type HostNote =
-  | SurveyNote
-  | PlacementNote
-  | { readonly kind: "groupsStopped"; readonly reports: readonly StopReport[] }
-  | FarewellNote
-  | ExclusionNote
-  | RebuildNote
-  | TransferNote
-  /** The sender's directory is marked. Only release 0.14.0 acts on it (host/mark-notices.ts). */
-  | { readonly kind: "marked" }
-  /** The sender will never again serve a group that was removed at or before this index of the group list. */
-  | { readonly kind: "removedThrough"; readonly index: Index };
+export type GroupNote = NotesIn<typeof GROUP_NOTES>;
+export type ProcessNote = NotesIn<typeof PROCESS_NOTES>;
+export type DivergenceNote = Extract<GroupNote, { readonly kind: "results" | "mismatches" }>;
+export type Echo = Extract<ProcessNote, { readonly kind: "echo" }>;

@@ -1,9 +1,11 @@
 /** The notes of routed calls, which hosts exchange (host/routing/routing.ts), and their layouts. */
+
 import type { Index, Micros } from "../../core/types.js";
 import { decodeUtf8, encodeUtf8Lossy } from "../../core/utf8.js";
 import type { Outcome, Retry } from "../api/errors.js";
 import type { ProposeResult } from "../api/node.js";
-import { constant, type Field, flag, oneOf, optional, struct, text, u64 } from "./fields.js";
+import type { NotesIn } from "./fields.js";
+import { type Field, flag, note, oneOf, optional, struct, text, u64 } from "./fields.js";
 
 /** The last result of a watch. */
 export interface Seen {
@@ -50,14 +52,6 @@ export interface RoutedReply {
   /** For a query, `index` is that of the state that it has read. */
   readonly result: ProposeResult | null;
 }
-
-export type RoutedNote =
-  | RoutedCall
-  | RoutedReply
-  /** The sender is closing, and must get no more calls. */
-  | { readonly kind: "closing" }
-  /** The sender expects no more replies from the closing host. */
-  | { readonly kind: "closingAcknowledged" };
 
 const MAX_TEXT_LENGTH = 4096;
 
@@ -130,17 +124,19 @@ const routedReply: Field<RoutedReply> = {
   }),
 };
 
-export const ROUTED_NOTE_NUMBERS = { routedCall: 90, routedReply: 91, closing: 92, closingAcknowledged: 93 };
-
-export const ROUTED_NOTES: { readonly [Kind in RoutedNote["kind"]]: Field<Extract<RoutedNote, { readonly kind: Kind }>> } = {
-  routedCall,
-  routedReply,
-  closing: struct({ kind: constant("closing") }),
-  closingAcknowledged: struct({ kind: constant("closingAcknowledged") }),
+export const ROUTED_NOTES = {
+  routedCall: { number: 90, body: routedCall },
+  routedReply: { number: 91, body: routedReply },
+  /** The sender is closing, and must get no more calls. */
+  closing: note(92, {}),
+  /** The sender expects no more replies from the closing host. */
+  closingAcknowledged: note(93, {}),
 };
 
+export type RoutedNote = NotesIn<typeof ROUTED_NOTES>;
+
 export function isRoutedNote(note: { readonly kind: string }): note is RoutedNote {
-  return note.kind in ROUTED_NOTE_NUMBERS;
+  return note.kind in ROUTED_NOTES;
 }
 
 /** The size of the data in a note, so that its buffer can be allocated once. */

@@ -39,9 +39,9 @@ export class HostChecks {
       this.#of(group).newRaft(name, clock, start, host.nodeOf(group)?.founding ?? null, (output) => stepped?.(group, output));
     const host = createGroupHost(options, () => ports, undefined, newRaft);
     const open = host.transfers.open.bind(host.transfers);
-    host.transfers.open = (to, job, group, cancellation) => {
+    host.transfers.open = (to, job, group, run) => {
       if (job === "fillAndLoad") this.#of(group).isRestored = true;
-      return open(to, job, group, cancellation);
+      return open(to, job, group, run);
     };
     host.onGroupEvent = (record, event) => {
       happened(record, event);

@@ -327,10 +327,10 @@ describe("a restore", () => {
     const { host } = world.at("a");
     const { placer } = host;
     const recorded = placer.recorded.bind(placer);
-    placer.recorded = function* (id) {
+    placer.recorded = function* (call, id) {
       if (host.find("a") === null && world.listAt("a").reservations.restore === null)
         host.create("a", null, 5000, () => undefined);
-      return yield* recorded(id);
+      return yield* recorded(call, id);
     };
     expect(() => world.end(world.beginRestore("a"))).toThrow(failing(["a"]));
     world.result((done) => host.remove("a", {}, done));

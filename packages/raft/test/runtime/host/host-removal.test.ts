@@ -1,7 +1,6 @@
 /** Removing a host must not cost a group its quorum, and hosts must report their groups' real health. */
 import { expect, test } from "vitest";
 import { logHost } from "../../../src/platform/log/logger.js";
-import { unknownOutcome } from "../../../src/runtime/group/outcomes.js";
 import { metricsOf } from "../../../src/runtime/group/status/metrics.js";
 import { Fleet } from "./fleet.js";
 import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
@@ -128,7 +127,7 @@ test("a removal that is aborted during the check is not executed", () => {
   const outcomes: unknown[] = [];
   const { changeHosts, root } = world.at("a").host;
   const abandon = changeHosts({ kind: "members", remove: ["c"] }, CHANGE, (error) => outcomes.push(error?.outcome));
-  abandon?.(unknownOutcome("aborted", "the signal was aborted"));
+  abandon?.("aborted");
   world.run(5000);
   expect([outcomes, root.status().voters]).toEqual([["not-executed"], ["a", "b", "c"]]);
 });

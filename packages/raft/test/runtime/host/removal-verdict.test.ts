@@ -4,7 +4,7 @@ import { NO_CONFIGURATION } from "../../../src/core/membership/configuration.js"
 import { judgeStop } from "../../../src/runtime/host/list/removal-verdict.js";
 import { standInId } from "../../../src/runtime/host/list/stand-in.js";
 import { memberId, memberName } from "../../../src/runtime/member-id.js";
-import type { StopReport } from "../../../src/runtime/wire/notes.js";
+import type { StopReport } from "../../../src/runtime/wire/host-notes.js";
 
 const idOf = (name: string): string => memberId(name, BigInt(name.charCodeAt(0)));
 const ids = (names: string): string[] => Array.from(names, idOf);

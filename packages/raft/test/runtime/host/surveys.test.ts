@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { isQuorumOf, laterOf } from "../../../src/runtime/host/locating/group-reports.js";
 import type { Survey } from "../../../src/runtime/host/locating/group-surveys.js";
 import { memberName } from "../../../src/runtime/member-id.js";
-import { MAX_REPORTS } from "../../../src/runtime/wire/payload.js";
+import { MAX_REPORTS } from "../../../src/runtime/wire/host-notes.js";
 import { RecoveryWorld, upTo } from "./recovery-world.js";
 
 /** Surveys all groups from a, and returns each host's number of running groups. `meanwhile` runs before any response arrives. */
@@ -40,11 +40,11 @@ test("a survey asks again if no connection was open at first", () => {
 
 test("a survey ignores late responses to an earlier one", () => {
   const world = withOneGroup();
-  const { root, surveys } = world.at("a").host;
+  const { root, exchange } = world.at("a").host;
   const { raft, driver } = root.running ?? expect.unreachable();
   const late = { kind: "groupsResponse", requestId: driver.newRequestId(), remaining: 0, reports: [] } as const;
   const respondLate = (): void => {
-    for (const id of raft.configuration.voters) surveys.received(id, late);
+    for (const id of raft.configuration.voters) exchange.received(id, late);
   };
   expect(survey(world, respondLate)).toEqual({ a: 1, b: 1, c: 1 });
 });

@@ -10,6 +10,7 @@ import { LocalReplicas, type Reply, Serving } from "../../../src/runtime/host/ro
 import { memberName } from "../../../src/runtime/member-id.js";
 import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
+import { Exchange } from "../../../src/runtime/process/exchange.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { LARGE, MARKED, MovingWorld, OLD_HEARTBEAT, type PathOf } from "./closing-world.js";
 import { CHANGE, upTo } from "./recovery-world.js";
@@ -41,9 +42,9 @@ function startChange(world: MovingWorld, via: string, { add = "", remove = "" },
 
 /** Keeps the leaders' responses from their recipients, until the returned function delivers them. */
 function holdResponses(): { readonly count: number; deliver(): void } {
-  const { received } = Exclusions.prototype;
+  const { received } = Exchange.prototype;
   const held: (() => void)[] = [];
-  vi.spyOn(Exclusions.prototype, "received").mockImplementation(function (this: Exclusions<never>, from, note) {
+  vi.spyOn(Exchange.prototype, "received").mockImplementation(function (this: Exchange, from, note) {
     if (note.kind === "excluded") held.push(() => received.call(this, from, note));
     else received.call(this, from, note);
   });

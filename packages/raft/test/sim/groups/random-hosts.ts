@@ -324,7 +324,8 @@ export class RandomHosts {
     if (!clock.isAlive) return;
     if (random.chance(500)) this.#splitOff(group, name, random);
     this.#report("remove", `${name} is asked to remove ${group}`);
-    host.remove(group, {}, (error, _result, { group: number, unconfirmed } = { group: 0, unconfirmed: [] }) => {
+    host.remove(group, {}, (error, removed) => {
+      const { group: number, unconfirmed } = removed ?? { group: 0, unconfirmed: [] };
       if (error !== null) return;
       this.#count("removed");
       if (unconfirmed.length === 0) this.#count("removalConfirmed");

@@ -243,7 +243,7 @@ export class RandomPlacement {
       this.#changeHosts(via, { kind: "members", remove: [memberName(lost)] }, "removed");
     else if (kind === "withdraw") {
       const retiring = via.host.placer.status()?.hosts.find((host) => host.retiring)?.name;
-      via.host.placer.cancelRetirement(
+      via.host.retireCalls.cancel(
         retiring ?? name,
         undefined,
         this.#outcomeOf(retiring ? "withdrawn" : "kept", retiring ?? name),
@@ -343,7 +343,7 @@ export class RandomPlacement {
   #retire(via: VirtualHost, host: MemberId): void {
     const name = memberName(host);
     this.#requestDeparture(name, false);
-    via.host.placer.retire(
+    via.host.retireCalls.retire(
       name,
       { timeoutMs: undefined, onProgress: null },
       this.#outcomeOf("retired", `${host} through ${via.name}`),

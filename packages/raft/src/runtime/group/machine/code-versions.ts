@@ -9,7 +9,8 @@ import type { Raft } from "../../../core/raft.js";
 import type { MemberId, Term } from "../../../core/types.js";
 import { type CodeVersion, type Executor, pendingMigration } from "../../api/executor.js";
 import type { MigrationFailure } from "../../wire/notes.js";
-import { encodeNote, MAX_FAILURE_CHARACTERS } from "../../wire/payload.js";
+import { MAX_FAILURE_CHARACTERS } from "../../wire/notes.js";
+import { encodeNote } from "../../wire/payload.js";
 import type { GroupContext } from "../context.js";
 
 type Context = Pick<GroupContext, "clock" | "hostProcess" | "isClosing" | "number" | "options">;

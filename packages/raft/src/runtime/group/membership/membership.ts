@@ -25,6 +25,7 @@ import type { Timer } from "../../timers.js";
 import type { Moved } from "../../wire/notes.js";
 import type { GroupContext, GroupPeers } from "../context.js";
 import type { Driver } from "../driver.js";
+import type { GiveUp } from "../outcomes.js";
 import { notExecuted, type Settle, settleNow, unknownOutcome } from "../outcomes.js";
 import { conflictIn, type LocalView, nameClashIn, obstacleTo } from "./advice.js";
 import { type GrowthGuard, joinRequired } from "./sole-initial-member.js";
@@ -127,7 +128,7 @@ export class MembershipWork {
     wanted: WantedChange,
     { expectedIndex, timeoutMs = DEFAULT_CHANGE_TIMEOUT_MS, onProgress, untilCommitted, force = false }: SubmitChangeOptions,
     settle: Settle<MembershipResult>,
-  ): ((error: RaftError) => void) | null {
+  ): GiveUp | null {
     const { group, raft, growth } = this.#parts;
     const change = wanted.kind === "wait" ? null : resolve(raft.configuration, wanted);
     if (typeof change === "string") return settleNow(settle, refusalError(change, group.leader()));
@@ -142,7 +143,7 @@ export class MembershipWork {
     this.#pending.add(pending);
     if (change !== null) this.#requestChange(pending, change, expectedIndex, force === true);
     if (this.#pending.has(pending)) this.consider();
-    return (error) => this.#finish(pending, error);
+    return (code) => this.#finish(pending, unknownOutcome(code, "the signal was aborted; the change is still in progress"));
   }
 
   #requestChange(pending: Pending, change: MembershipChange, expectedIndex: Index | null, force: boolean): void {

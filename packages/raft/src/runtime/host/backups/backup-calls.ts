@@ -7,19 +7,20 @@
  * 4. If all are done, it finishes the restore. Otherwise the restore stays open, and protects the names that are missing.
  * 5. It checks that all groups serve, including those of earlier calls.
  */
+
 import { RaftError } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
 import { checkGroupName } from "../../api/options.js";
 import { Refusal } from "../../api/refusal.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { type GiveUp, unknownOutcome } from "../../group/outcomes.js";
-import { refuseIfStopped, submitRead } from "../../group/requests.js";
+import { refuseIfStopped } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import type { Disk } from "../../ports.js";
 import { type Fill, forEachChunk, readBackup } from "../../process/backup-io.js";
 import { asError, runTask, type Task, together } from "../../task.js";
 import { isBeingRemoved } from "../departures/marks.js";
-import { groupsText, hostsOf, isHostDown, isRemoved, listOf, started } from "../host-view.js";
+import { groupsText, hostsOf, isHostDown, isRemoved, listOf, readList, started } from "../host-view.js";
 import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";
 import { refused } from "../list/group-calls.js";
 import type { GroupList } from "../list/group-list.js";
@@ -97,7 +98,7 @@ export class BackupCalls {
   ): GiveUp {
     const run = new Run(this.#host.root, onProgress);
     const refusal = refuseIfStopped(this.#host.root);
-    if (refusal !== null) run.cancel(refusal);
+    if (refusal !== null) run.abort(refusal);
     this.#runs.add(run);
     runTask(
       () => {
@@ -109,12 +110,12 @@ export class BackupCalls {
         settle(error, result);
       },
     );
-    return (code) => run.cancel(unknownOutcome(code, "the signal was aborted before the call had finished: repeat it"));
+    return (code) => run.abort(unknownOutcome(code, "the signal was aborted before the call had finished: repeat it"));
   }
 
   close(): void {
     for (const run of this.#runs)
-      run.cancel(unknownOutcome("closed", "this host has stopped before the call had finished: repeat it"));
+      run.abort(unknownOutcome("closed", "this host has stopped before the call had finished: repeat it"));
   }
 
   /** Called once per heartbeat interval, once group 0 has started. */
@@ -277,8 +278,7 @@ export class BackupCalls {
 
   /** The groups that are done stay. It also forgets a finished restore, so that its backup can be restored again. */
   *cancelRestore(run: Run): Task<true> {
-    yield* run.wait((done) => submitRead(this.#host.root, "linearizable", undefined, done));
-    const { restore, finished } = listOf(started(this.#host.root)).reservations;
+    const { restore, finished } = (yield* readList(run, this.#host.root)).reservations;
     // Without either, the cluster may not know the command yet.
     if (restore !== null || finished !== "") yield* this.#restorer.propose(run, encodeCancelRestore());
     return true;

@@ -22,7 +22,7 @@ import { memberName } from "../../member-id.js";
 import { type Disk, DiskError } from "../../ports.js";
 import { type Fill, writeBackup } from "../../process/backup-io.js";
 import { asError, call, perform, type Task } from "../../task.js";
-import type { GroupReport } from "../../wire/notes.js";
+import type { GroupReport } from "../../wire/host-notes.js";
 import {
   type HostView,
   hostsOf,
@@ -229,7 +229,7 @@ export class BackupRun {
         break;
       } catch (error) {
         // The directory would fail for every other group too.
-        if (error instanceof DiskError) this.#run.cancel(error);
+        if (error instanceof DiskError) this.#run.abort(error);
         failure ??= asError(error);
         this.#suspects.add(host);
         this.#run.check();
@@ -271,7 +271,7 @@ export class BackupRun {
     const transfer = this.#host.transfers.open(host, this.#isLocal ? "localBackup" : "backup", group, run);
     const fill: Fill = function* (put) {
       for (let isLast = false; !isLast;) {
-        const reply = yield* transfer.exchange();
+        const reply = yield* transfer.roundTrip();
         yield* put(reply.data);
         run.advance({ bytes: reply.data.length });
         isLast = reply.isLast;

@@ -2,6 +2,7 @@
  * Writes a backup into the storage of a group that does not run yet. All its voters store the same snapshot and entries, as committed,
  * so any of them can be the first leader. No configuration of the backup is kept, because its members may still be running.
  */
+
 import type { Configuration } from "../../../core/membership/configuration.js";
 import { EMPTY_BYTES, type Entry } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
@@ -18,10 +19,10 @@ import type { SnapshotWriting } from "../../group/snapshots/snapshot-store.js";
 import type { NodeStorage } from "../../group/storage.js";
 import type { RecoveredGroup } from "../../log/group-log.js";
 import type { Clock, Disk } from "../../ports.js";
+import type { AbortableCall } from "../../process/abortable-call.js";
 import { readBackup } from "../../process/backup-io.js";
 import { sampleBackup } from "../../process/data-sample.js";
 import { asError, perform, type Task } from "../../task.js";
-import type { Cancellation } from "./cancellation.js";
 import type { JobContext } from "./transfers.js";
 
 /** A trial applies this many entries per turn. */
@@ -36,7 +37,7 @@ export function* fillGroup(
   const entries: Entry[] = [];
   const { head, last, checksum } = yield* receive(storage, founding, job, (entry) => entries.push(withoutConfiguration(entry)));
   const hardState = { currentTerm: head.term, votedFor: null, commitIndex: last.index };
-  yield* job.cancellation.wait((done) => {
+  yield* job.run.wait((done) => {
     // A full disk is retried, and any other error stops the host, which cancels the job.
     const log = storage.openLog({ onDurable: () => done(null), onError: () => undefined });
     log.append({
@@ -83,15 +84,15 @@ export function* tryLoading(
   { clock, loader }: Group,
   { files }: NodeStorage,
   { start, entries }: RecoveredGroup,
-  cancellation: Cancellation,
+  run: AbortableCall,
 ): Task<void> {
   const machine = loader.makeMachine();
   try {
     const restored = start.index === 0 ? null : yield* restoreFrom(files, start, machine, (body) => clock.setImmediate(body));
     restored?.lastChunk();
-    yield* tryEntries(clock, new MachineRunner(machine, restored?.sessions ?? new SessionTable()), entries, cancellation);
+    yield* tryEntries(clock, new MachineRunner(machine, restored?.sessions ?? new SessionTable()), entries, run);
   } catch (error) {
-    cancellation.check();
+    run.check();
     throw new Error(`the state machine cannot load the backup: ${asError(error).message}`);
   }
 }
@@ -105,7 +106,7 @@ export function* tryBackup(
   disk: Disk,
   file: string,
   newMachine: () => StateMachine,
-  run: Cancellation,
+  run: AbortableCall,
 ): Task<void> {
   const { chunk, commands } = yield* sampleBackup(disk, file);
   if (chunk === null ? !commands.some(isPartEntry) : !isVersionedSnapshot(chunk)) return;
@@ -129,10 +130,10 @@ function* tryEntries(
   clock: Clock,
   runner: MachineRunner<StateMachine>,
   entries: readonly Entry[],
-  cancellation: Cancellation,
+  run: AbortableCall,
 ): Task<void> {
   for (let from = 0; from < entries.length; from += ENTRIES_PER_TURN) {
-    yield* cancellation.wait((done) => clock.setImmediate(() => done(null)));
+    yield* run.wait((done) => clock.setImmediate(() => done(null)));
     runner.apply(entries.slice(from, from + ENTRIES_PER_TURN), () => undefined);
     while (runner.isBusy) runner.applyNext();
   }

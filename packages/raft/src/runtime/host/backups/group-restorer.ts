@@ -2,16 +2,17 @@
  * Restores one group by the rules of ../list/reservations.ts: it reserves the group, sends the backup to all its voters at once, and
  * publishes it. An attempt that fails before that has changed nothing, and its reservation is dropped.
  */
+
 import { ByteReader } from "../../../core/bytes.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { notExecuted, unknownOutcome } from "../../group/outcomes.js";
-import { submitProposal, submitRead } from "../../group/requests.js";
+import { submitProposal } from "../../group/requests.js";
 import type { Fill } from "../../process/backup-io.js";
 import { asError, type Task, together } from "../../task.js";
-import { electionTimeouts, hostsOf, hostsText, isHostDown, listOf, ownIdOf, type Root, started } from "../host-view.js";
+import { electionTimeouts, hostsOf, hostsText, isHostDown, listOf, ownIdOf, type Root, readList, started } from "../host-view.js";
 import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";
 import type { Capacity } from "../list/capacity.js";
 import { type GroupCalls, refused } from "../list/group-calls.js";
@@ -64,10 +65,10 @@ export class GroupRestorer {
   /** Brings the hosts and the list up to date. Throws if this host cannot restore groups. */
   *prepare(run: Run): Task<GroupList> {
     const { root, placer } = this.#parts;
-    yield* run.wait((done) => submitRead(root, "linearizable", undefined, done));
+    yield* readList(run, root);
     const own = started(root).running.raft.id;
     if (!hostsOf(root).includes(own)) throw refused("unknownMember", "this host is not a member: add it first");
-    if (placer.isOn) yield* placer.recorded(own);
+    if (placer.isOn) yield* placer.recorded(run, own);
     return listOf(started(root));
   }
 
@@ -108,7 +109,6 @@ export class GroupRestorer {
   #votersOf(name: string, members: Wanted["members"]): GroupRecord["founding"] {
     const { root, calls, placer } = this.#parts;
     const founding = calls.initialConfigurationOf(name, placer.isOn ? null : members);
-    if (founding instanceof RaftError) throw founding;
     const down = founding.voters.filter((id) => isHostDown(root, id));
     if (down.length === 0) return founding;
     throw new RaftError(
@@ -127,7 +127,7 @@ export class GroupRestorer {
         if (outcome === "recorded") return null;
         if (outcome === "made") return yield* this.#fill(run, { group, name, kind, founding }, backup);
         if (outcome === "removing") yield* this.#awaitStop(run, name, group, wanted.force);
-        else if (outcome === "superseded") run.cancel(takenOver());
+        else if (outcome === "superseded") run.abort(takenOver());
         else if (outcome === "exists") throw groupExists(name, wanted);
         else if (outcome === "restoring") throw restoreIsOpen();
         else throw notExecuted("failed", `the list of groups has refused it (${outcome}): try again`, { retry: "now" });
@@ -148,7 +148,7 @@ export class GroupRestorer {
     );
     const send = (data?: Uint8Array) =>
       together(
-        transfers.map((transfer) => () => transfer.exchange(data)),
+        transfers.map((transfer) => () => transfer.roundTrip(data)),
         voters.length,
       );
     try {
@@ -186,7 +186,7 @@ export class GroupRestorer {
   #awaitStop(run: Run, name: string, group: number, force: boolean): Task<unknown> {
     const { root, calls } = this.#parts;
     const expiresAt = root.clock.now() + electionTimeouts(root, STOP_TIMEOUTS);
-    return run.wait((done) => calls.finishRemoval({ name, group }, force, expiresAt, done));
+    return run.detached((call) => calls.finishRemoval(call, { name, group }, force), { expiresAt });
   }
 
   /** Returns once one of the voters has served a read, or the group has been removed. */
@@ -196,7 +196,7 @@ export class GroupRestorer {
     for (const id of voters.toSorted((a, b) => Number(b === own) - Number(a === own))) {
       const transfer = this.#parts.transfers.open(id, "serve", group, run);
       try {
-        yield* transfer.exchange();
+        yield* transfer.roundTrip();
         return;
       } catch (error) {
         failure ??= asError(error);

@@ -1,4 +1,5 @@
 /** What a host does for the backups and restores of any host. transfers.ts runs these jobs. */
+
 import { ByteWriter } from "../../../core/bytes.js";
 import { EMPTY_BYTES } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
@@ -8,14 +9,13 @@ import type { BackupSource } from "../../group/online-backup.js";
 import { deadline, submitRead } from "../../group/requests.js";
 import type { Directory } from "../../process/data-directory.js";
 import { call, perform, type Task } from "../../task.js";
-import type { TransferJob } from "../../wire/notes.js";
-import { isRemoved, type Root } from "../host-view.js";
+import { isRemoved, type Root, readList } from "../host-view.js";
 import { type DescriptorReserve, LACKS_DESCRIPTORS } from "../lifecycle/descriptor-reserve.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import type { GroupPhases } from "../lifecycle/group-phases.js";
-import type { HostedGroup, LocalGroups } from "../lifecycle/local-groups.js";
-import type { GroupList } from "../list/group-list.js";
+import type { LocalGroups } from "../lifecycle/local-groups.js";
 import { fillGroup, tryLoading } from "./fill-group.js";
+import type { TransferJob } from "./transfers.js";
 import { CHUNK_BYTES, type Job, type JobContext } from "./transfers.js";
 
 /** How many election timeouts a restored group may take to elect a leader, once it is loaded. */
@@ -66,7 +66,7 @@ function* sendBackup<Machine extends StateMachine>(
 /** Stores a backup as the data of a reserved group, and returns the checksum of what it has received. */
 function* fill<Machine extends StateMachine>(parts: Parts<Machine>, job: JobContext, loads: boolean): Task<Uint8Array> {
   const { root, phases, reserve } = parts;
-  const list = yield* job.cancellation.wait<GroupList>((done) => submitRead(root, "linearizable", undefined, done));
+  const list = yield* readList(job.run, root);
   const [reservation, directory] = [list.reservations.get(job.group), parts.directory()];
   // Each attempt has a number of its own, so a group is filled once, and never over any data.
   if (reservation?.isFilled !== false || directory === null || phases.of(job.group).is !== "absent")
@@ -81,7 +81,7 @@ function* fill<Machine extends StateMachine>(parts: Parts<Machine>, job: JobCont
     try {
       const { log, checksum } = yield* fillGroup(storage, reservation.record.founding, job);
       directory.setRecovered(job.group, log);
-      if (loads && !node.loader.isOnDisk) yield* tryLoading(node, storage, log, job.cancellation);
+      if (loads && !node.loader.isOnDisk) yield* tryLoading(node, storage, log, job.run);
       const reply = new ByteWriter();
       reply.u32(checksum);
       return reply.finish();
@@ -97,16 +97,15 @@ function* fill<Machine extends StateMachine>(parts: Parts<Machine>, job: JobCont
 /** Returns once this host's replica has served a read, or the group has been removed. Loading takes as long as the size requires. */
 function* awaitService<Machine extends StateMachine>(
   { root, local, phases }: Parts<Machine>,
-  { group, cancellation }: JobContext,
+  { group, run }: JobContext,
 ): Task<Uint8Array> {
   const { electionTimeoutMs } = root.options;
   for (;;)
     try {
-      const { node } = yield* cancellation.wait<HostedGroup<Machine>>((done) =>
-        local.waiters.whenOpen(group, deadline(root, electionTimeoutMs), "executed", done),
-      );
+      const expiresAt = deadline(root, electionTimeoutMs);
+      const { node } = yield* run.detached((own) => local.waiters.whenOpen(own, group, "executed"), { expiresAt });
       if (node.isNonMember) throw new Error("the group has moved away");
-      yield* cancellation.wait((done) => submitRead(node, "linearizable", ELECTION_TIMEOUTS * electionTimeoutMs, done));
+      yield* run.wait((done) => submitRead(node, "linearizable", ELECTION_TIMEOUTS * electionTimeoutMs, done));
       return EMPTY_BYTES;
     } catch (error) {
       if (isRemoved(root, group)) return EMPTY_BYTES;

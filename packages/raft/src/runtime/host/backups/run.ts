@@ -1,21 +1,23 @@
 /** What a backup and a restore have in common: they handle many groups, report their progress, and can be interrupted. */
+
 import { RaftError } from "../../api/errors.js";
+import { AbortableCall } from "../../process/abortable-call.js";
 import { asError, type Task, together } from "../../task.js";
 import { electionTimeouts, type Root } from "../host-view.js";
-import { Cancellation } from "./cancellation.js";
+
 import type { BackupProgress, GroupFailure } from "./manifest.js";
 
 /** The groups that have failed are tried again, after a pause that is long enough for an election. */
 const PASSES = 4;
 const PAUSE_TIMEOUTS = 2;
 
-export class Run extends Cancellation {
+export class Run extends AbortableCall {
   readonly #root: Root;
   readonly #onProgress: ((progress: BackupProgress) => void) | undefined;
   #progress: BackupProgress = { activity: "saving", groups: 0, done: 0, bytes: 0 };
 
   constructor(root: Root, onProgress?: (progress: BackupProgress) => void) {
-    super();
+    super(root);
     this.#root = root;
     this.#onProgress = onProgress;
   }
@@ -29,26 +31,17 @@ export class Run extends Cancellation {
     this.report({ ...progress, done: progress.done + done, bytes: progress.bytes + bytes });
   }
 
-  /** Throws if the run was cancelled, which an error in the program's callback also does. */
+  /** Throws if the run was aborted, which an error in the program's callback also does. */
   readonly report = (progress: BackupProgress): void => {
     this.check();
     this.#progress = progress;
     try {
       this.#onProgress?.(progress);
     } catch (error) {
-      this.cancel(asError(error));
+      this.abort(asError(error));
     }
     this.check();
   };
-
-  *pause(timeouts: number): Task<void> {
-    const timer = this.#root.timers.create();
-    try {
-      yield* this.wait((done) => timer.start(electionTimeouts(this.#root, timeouts), () => done(null)));
-    } finally {
-      timer.cancel();
-    }
-  }
 
   /** Returns the groups for which `body` has failed in every pass, or with an error that rules out a retry. */
   *forEach(
@@ -59,7 +52,7 @@ export class Run extends Cancellation {
   ): Task<readonly GroupFailure[]> {
     const failures = new Map<string, Error>();
     for (let pass = 0, left = names; pass < PASSES && left.length > 0; pass += 1) {
-      if (pass > 0) yield* this.pause(PAUSE_TIMEOUTS);
+      if (pass > 0) yield* this.pause({ duration: electionTimeouts(this.#root, PAUSE_TIMEOUTS) });
       if (beforePass !== undefined) yield* beforePass(pass === PASSES - 1);
       yield* together(
         left.map((name) => () => this.#attempt(name, body, failures)),

@@ -2,29 +2,36 @@
  * Moves backups between hosts. A *transfer* runs a job on another host, or on this one, and the two take turns to send a chunk. So each
  * side holds one chunk at a time, and a slow disk slows the other side down.
  *
- * All notes use the bulk connections, which deliver them in order, and none is sent twice. The caller pings the job regularly. If the
+ * All notes use the bulk connections, which deliver them in order, and none is sent twice, so a transfer does not use `Exchange.ask`.
+ * The caller pings the job regularly. If the
  * ping finds the job idle although the caller still waits, a note was lost with its connection, and the transfer fails.
  */
+
 import { EMPTY_BYTES, type MemberId, type Micros } from "../../../core/types.js";
 import { decodeUtf8, encodeUtf8Lossy } from "../../../core/utf8.js";
 import { memberName } from "../../member-id.js";
+import { AbortableCall } from "../../process/abortable-call.js";
+import type { Exchange } from "../../process/exchange.js";
 import { perform, runTask, type Task } from "../../task.js";
-import type { TransferJob, TransferNote, TransferReply, TransferRequest } from "../../wire/notes.js";
+import type { NoteOfKind, ResponseTo } from "../../wire/host-notes.js";
 import { encodeNote } from "../../wire/payload.js";
-import { electionTimeouts, isHostDown, ownIdOf, type Root, started } from "../host-view.js";
-import { Cancellation } from "./cancellation.js";
+import { electionTimeouts, isHostDown, ownIdOf, type Root } from "../host-view.js";
 
 export const CHUNK_BYTES = 256 * 1024;
 /** After this many election timeouts without a note, each side gives up. Chunks can queue for long on a slow link. */
 const SILENT_TIMEOUTS = 30;
 const MAX_JOBS = 256;
 
+type TransferRequest = NoteOfKind<"transferRequest">;
+type TransferReply = ResponseTo<"transferRequest">;
+export type TransferJob = TransferRequest["job"];
+
 export interface JobContext {
   /** The number of the group. */
   readonly group: number;
   /** The caller's first chunk. */
   readonly first: Uint8Array;
-  readonly cancellation: Cancellation;
+  readonly run: AbortableCall;
   /** Replies, and returns the caller's next chunk. */
   reply(data: Uint8Array): Task<Uint8Array>;
 }
@@ -34,7 +41,7 @@ export type Job = (context: JobContext) => Task<Uint8Array>;
 
 export interface Transfer {
   /** Sends a chunk, and returns the reply. Calls must not overlap. */
-  exchange(data?: Uint8Array): Task<{ readonly data: Uint8Array; readonly isLast: boolean }>;
+  roundTrip(data?: Uint8Array): Task<{ readonly data: Uint8Array; readonly isLast: boolean }>;
   /** Cancels the job, unless it has ended. */
   close(): void;
 }
@@ -51,7 +58,7 @@ interface RunningJob {
   readonly from: MemberId;
   request: TransferRequest;
   heardAt: Micros;
-  readonly cancellation: Cancellation;
+  readonly run: AbortableCall;
   /** Null unless the job waits for a chunk. */
   resume: ((error: null, data: Uint8Array) => void) | null;
   readonly whenEnded: (() => void)[];
@@ -59,6 +66,7 @@ interface RunningJob {
 
 export class Transfers {
   readonly #root: Root;
+  readonly #exchange: Exchange;
   readonly #jobs: Readonly<Record<TransferJob, Job>>;
   /** By request ID. */
   readonly #outgoing = new Map<number, Outgoing>();
@@ -69,16 +77,22 @@ export class Transfers {
   #nextPingAt: Micros = 0;
   #isClosed = false;
 
-  constructor(root: Root, jobs: Readonly<Record<TransferJob, Job>>) {
+  constructor(root: Root, exchange: Exchange, jobs: Readonly<Record<TransferJob, Job>>) {
     this.#root = root;
+    this.#exchange = exchange;
     this.#jobs = jobs;
+    // The data is a view of a network buffer.
+    exchange.on("transferRequest", (note, from) =>
+      this.#requested(from, { ...note, data: EMPTY_BYTES }, new Uint8Array(note.data)),
+    );
+    exchange.on("transferReply", (note, from) => this.#replied(from, { ...note, data: new Uint8Array(note.data) }));
     root.whenStopped.add(() => this.close());
   }
 
-  /** The job starts with the first exchange. */
-  open(to: MemberId, job: TransferJob, subject: number, cancellation: Cancellation): Transfer {
+  /** The job starts with the first round trip. */
+  open(to: MemberId, job: TransferJob, subject: number, run: AbortableCall): Transfer {
     const root = this.#root;
-    const requestId = started(root).running.driver.newRequestId();
+    const requestId = this.#exchange.newRequestId();
     const request = { kind: "transferRequest", requestId, sequence: 0, job, subject, step: "chunk", data: EMPTY_BYTES } as const;
     const outgoing: Outgoing = { to, request, heardAt: 0, settle: null };
     const send = (data: Uint8Array, settle: NonNullable<Outgoing["settle"]>): void => {
@@ -90,8 +104,8 @@ export class Transfers {
       this.#send(to, { ...outgoing.request, data });
     };
     return {
-      *exchange(data = EMPTY_BYTES) {
-        const reply = yield* cancellation.wait<TransferReply>((done) => send(data, done));
+      *roundTrip(data = EMPTY_BYTES) {
+        const reply = yield* run.wait<TransferReply>((done) => send(data, done));
         return { data: reply.data, isLast: reply.status === "done" };
       },
       close: () => {
@@ -103,13 +117,6 @@ export class Transfers {
   #obstacleOf(host: MemberId): string | null {
     if (this.#isClosed) return "this host is closing";
     return isHostDown(this.#root, host) ? `${memberName(host)} is down: start it` : null;
-  }
-
-  received(from: MemberId, note: TransferNote): void {
-    // The data is a view of a network buffer.
-    const data = new Uint8Array(note.data);
-    if (note.kind === "transferRequest") this.#requested(from, { ...note, data: EMPTY_BYTES }, data);
-    else this.#replied(from, { ...note, data });
   }
 
   #replied(from: MemberId, reply: TransferReply): void {
@@ -128,7 +135,7 @@ export class Transfers {
     const job = this.#running.get(key);
     const fail = (reason: string): void => this.#reply(from, request, "failed", encodeUtf8Lossy(reason));
     if (job !== undefined) job.heardAt = this.#root.clock.now();
-    if (request.step === "cancel") return job?.cancellation.cancel(new Error("the transfer was cancelled"));
+    if (request.step === "cancel") return job?.run.abort(new Error("the transfer was cancelled"));
     if (this.#isClosed || !this.#root.isUp) return fail("the host is not running");
     if (request.step === "ping" && job?.resume === null) return this.#reply(from, request, "busy", EMPTY_BYTES);
     if (request.step === "chunk" && request.sequence === 1 && job === undefined)
@@ -143,16 +150,16 @@ export class Transfers {
   }
 
   #start(key: string, from: MemberId, request: TransferRequest, first: Uint8Array): void {
-    const cancellation = new Cancellation();
-    const job: RunningJob = { from, request, heardAt: this.#root.clock.now(), cancellation, resume: null, whenEnded: [] };
+    const run = new AbortableCall(this.#root);
+    const job: RunningJob = { from, request, heardAt: this.#root.clock.now(), run, resume: null, whenEnded: [] };
     this.#running.set(key, job);
     const reply = (data: Uint8Array): Task<Uint8Array> =>
-      cancellation.wait((resume) => {
+      run.wait((resume) => {
         job.resume = resume;
         this.#reply(from, job.request, "more", data);
       });
     runTask(
-      () => this.#jobs[request.job]({ group: request.subject, first, cancellation, reply }),
+      () => this.#jobs[request.job]({ group: request.subject, first, run, reply }),
       (error, last) => {
         this.#running.delete(key);
         this.#reply(from, job.request, last === null ? "failed" : "done", last ?? encodeUtf8Lossy(error?.message ?? ""));
@@ -165,9 +172,9 @@ export class Transfers {
     this.#send(to, { kind: "transferReply", requestId, sequence, status, data });
   }
 
-  #send(to: MemberId, note: TransferNote): void {
+  #send(to: MemberId, note: TransferRequest | TransferReply): void {
     const root = this.#root;
-    if (to === ownIdOf(root)) return root.clock.setImmediate(() => this.received(to, note));
+    if (to === ownIdOf(root)) return root.clock.setImmediate(() => this.#exchange.received(to, note));
     this.#unsent.getOrInsert(to, []).push(encodeNote(0, note));
     this.#sendWaiting(to);
   }
@@ -192,8 +199,8 @@ export class Transfers {
     const silentSince = now - electionTimeouts(root, SILENT_TIMEOUTS);
     const isLost = (host: MemberId, heardAt: Micros): boolean =>
       heardAt < (isHostDown(root, host) ? now - electionTimeouts(root, 3) : silentSince);
-    for (const { from, heardAt, cancellation } of this.#running.values())
-      if (isLost(from, heardAt)) cancellation.cancel(new Error("the transfer was interrupted"));
+    for (const { from, heardAt, run } of this.#running.values())
+      if (isLost(from, heardAt)) run.abort(new Error("the transfer was interrupted"));
     for (const { to, heardAt, request, settle } of [...this.#outgoing.values()])
       if (settle !== null && isLost(to, heardAt)) settle(new Error(`${memberName(to)} has stopped responding: start it`));
       else this.#send(to, { ...request, step: "ping" });
@@ -201,17 +208,17 @@ export class Transfers {
 
   /** Cancels the jobs that write the files of these groups, and returns once they have ended. */
   *endFills(isMeant: (group: number) => boolean): Task<void> {
-    for (const { request, cancellation, whenEnded } of this.#running.values())
+    for (const { request, run, whenEnded } of this.#running.values())
       if (request.job.startsWith("fill") && isMeant(request.subject))
         yield* perform((done) => {
           whenEnded.push(() => done(null));
-          cancellation.cancel(new Error("the restore was abandoned"));
+          run.abort(new Error("the restore was abandoned"));
         });
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const { cancellation } of this.#running.values()) cancellation.cancel(new Error("the host is closing"));
+    for (const { run } of this.#running.values()) run.abort(new Error("the host is closing"));
     for (const { settle } of this.#outgoing.values()) settle?.(new Error("this host is closing"));
   }
 }

@@ -4,11 +4,13 @@
  *
  * The request is repeated, and expires, so a host whose removal is given up becomes ready again by itself.
  */
+
 import type { MemberId, Micros } from "../../../core/types.js";
+import type { AbortableCall } from "../../process/abortable-call.js";
+import type { Exchange } from "../../process/exchange.js";
 import type { Task } from "../../task.js";
-import type { FarewellNote } from "../../wire/notes.js";
-import { encodeNote } from "../../wire/payload.js";
-import { electionTimeouts, hostsOf, isHostDown, ownIdOf, pause, type Root } from "../host-view.js";
+
+import { electionTimeouts, hostsOf, isHostDown, type Root } from "../host-view.js";
 import { removedBy } from "./marks.js";
 
 /** A host is idle once its program has made no routed call for this many election timeouts. */
@@ -20,6 +22,7 @@ const REQUEST_TIMEOUTS = 5;
 
 export class Farewell {
   readonly #root: Root;
+  readonly #exchange: Exchange;
   readonly #lastCallAt: () => Micros | null;
   #askedUntil: Micros = 0;
   /** Set once this host knows of its removal. Group 0 then stays up until the other groups have stopped. */
@@ -27,9 +30,12 @@ export class Farewell {
   /** When each host that was asked has last reported that it is idle. */
   readonly #idleAt = new Map<MemberId, Micros>();
 
-  constructor(root: Root, lastCallAt: () => Micros | null) {
+  constructor(root: Root, exchange: Exchange, lastCallAt: () => Micros | null) {
     this.#root = root;
+    this.#exchange = exchange;
     this.#lastCallAt = lastCallAt;
+    exchange.on("leave", (_, from) => this.#askedBy(from));
+    exchange.on("idle", (_, from) => this.#idleAt.set(from, root.clock.now()));
   }
 
   /** Whether this host is about to be removed, or has been. */
@@ -42,7 +48,7 @@ export class Farewell {
   }
 
   /** Waits until these hosts are idle or unreachable, while `continues` holds. Returns whether one was busy for an election timeout. */
-  *awaitIdle(hosts: readonly MemberId[], continues: () => boolean): Task<boolean> {
+  *awaitIdle(call: AbortableCall, hosts: readonly MemberId[], continues: () => boolean): Task<boolean> {
     const root = this.#root;
     const startedAt = root.clock.now();
     for (const id of this.#idleAt.keys()) if (!hostsOf(root).includes(id)) this.#idleAt.delete(id);
@@ -50,31 +56,22 @@ export class Farewell {
     const waited = (): Micros => root.clock.now() - startedAt;
     // Every host is asked in every round, because its request would otherwise expire.
     while (root.isUp && hosts.filter(isBusy).length > 0 && continues() && waited() < electionTimeouts(root, MAX_WAIT_TIMEOUTS))
-      yield* pause(root);
+      yield* call.pause();
     return waited() >= electionTimeouts(root, 1);
   }
 
-  received(from: MemberId, { kind }: FarewellNote): void {
+  #askedBy(from: MemberId): void {
     const root = this.#root;
     const now = root.clock.now();
-    if (kind === "idle") return void this.#idleAt.set(from, now);
     this.#askedUntil = now + electionTimeouts(root, REQUEST_TIMEOUTS);
     const lastCallAt = this.#lastCallAt();
     if (lastCallAt === null || now - lastCallAt >= electionTimeouts(root, IDLE_TIMEOUTS)) this.#send(from, "idle");
   }
 
   /** Returns false if the host cannot respond. */
-  #send(to: MemberId, kind: FarewellNote["kind"]): boolean {
-    const root = this.#root;
-    const { hostProcess } = root;
-    if (to === ownIdOf(root)) {
-      this.received(to, { kind });
-      return true;
-    }
-    const connection = isHostDown(root, to) ? null : hostProcess.peers.connectionTo(to, "main");
-    if (connection === null) return false;
-    hostProcess.peers.send(connection, encodeNote(0, { kind }));
-    hostProcess.flush();
-    return true;
+  #send(to: MemberId, kind: "leave" | "idle"): boolean {
+    const isReachable = !isHostDown(this.#root, to) && this.#exchange.reaches(to);
+    if (isReachable) this.#exchange.send(to, { kind });
+    return isReachable;
   }
 }

@@ -6,6 +6,7 @@
  * then names the configuration of group 0 that was checked, so two concurrent removals cannot pass separately: the later one is checked
  * again.
  */
+
 import { isJoint } from "../../../core/membership/quorum.js";
 import type { Index, MemberId, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
@@ -17,11 +18,14 @@ import {
   type SubmitChangeOptions,
   type WantedChange,
 } from "../../group/membership/membership.js";
-import { notExecuted, type Settle } from "../../group/outcomes.js";
-import { type SubmitChange, submitChange, submitRead } from "../../group/requests.js";
+import { notExecuted } from "../../group/outcomes.js";
+import { deadline, type SubmitChange, submitChange } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
-import { call, OneByOne, type Task } from "../../task.js";
-import { electionTimeouts, hostsOf, pause, placementOf } from "../host-view.js";
+import type { AbortableCall, Interruption, Listeners } from "../../process/abortable-call.js";
+import { attempt, notify, startCall } from "../../process/abortable-call.js";
+import type { Task } from "../../task.js";
+import { asError } from "../../task.js";
+import { electionTimeouts, hostsOf, placementOf, readList } from "../host-view.js";
 import type { Farewell } from "./farewell.js";
 import { type ReleaseParts, Releases, type Round } from "./releases.js";
 import { RemovalMarks } from "./removal-marks.js";
@@ -32,22 +36,18 @@ const FORCED_TIMEOUTS = 3;
 /** The change itself gets at least this many election timeouts, however long the check took. */
 const MIN_CHANGE_TIMEOUTS = 2;
 
-const QUEUED = "timeoutMs elapsed while this host was checking an earlier removal: wait for that call, or abort it";
-
 interface Parts extends ReleaseParts {
   readonly farewell: Farewell;
 }
 
-interface Call {
+interface Removal {
+  readonly call: AbortableCall;
   readonly wanted: WantedChange;
   readonly options: SubmitChangeOptions;
+  /** The call itself has no deadline, because the change still gets some time after this one. */
   readonly expiresAt: Micros;
-  readonly settle: Settle<MembershipResult>;
   /** The index of its mark in the list. */
   mark: Index | null;
-  isAborted: boolean;
-  /** Set while group 0 has the change. */
-  abandon: ReturnType<SubmitChange>;
 }
 
 interface Checked {
@@ -59,7 +59,8 @@ export class HostRemoval {
   readonly #parts: Parts;
   readonly #marks: RemovalMarks;
   /** Keeps the calls in order, so that `wait` and `cancel` apply to a removal that is still being checked. */
-  readonly #calls = new OneByOne();
+  readonly #queue = new Set<Removal>();
+  readonly #turns: Listeners = new Set();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -73,69 +74,66 @@ export class HostRemoval {
 
   /** Takes the place of `submitChange` for every change of the hosts. It checks the change first, and then passes it to group 0. */
   readonly submit: SubmitChange = (wanted, options, settle) => {
-    const expiresAt = this.#parts.root.clock.now() + (options.timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS) * 1000;
-    const current: Call = { wanted, options, expiresAt, settle, mark: null, isAborted: false, abandon: null };
-    this.#enqueue(current);
-    return (error) => {
-      if (current.abandon !== null) return current.abandon(error);
-      if (!current.isAborted) settle(notExecuted("aborted", "the signal was aborted before the change was requested"), null);
-      current.isAborted = true;
-    };
+    const { root } = this.#parts;
+    const expiresAt = deadline(root, options.timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS);
+    return startCall(root, { explain }, (call) => this.#change({ call, wanted, options, expiresAt, mark: null }), settle);
   };
 
-  #enqueue(current: Call): void {
-    const queued = this.#parts.root.timers.create();
-    // The check of an earlier removal can last until its own deadline.
-    if (this.#calls.isBusy) queued.startAt(current.expiresAt, () => this.#finish(current, notExecuted("timeout", QUEUED), null));
-    this.#calls.run(
-      () => {
-        queued.cancel();
-        return this.#checkAndSubmit(current);
-      },
-      // A malformed change throws. Outside the task, that would crash the process, or block all later calls.
-      (error) => {
-        if (error !== null) this.#finish(current, error instanceof RaftError ? error : malformed(error), null);
-      },
-    );
+  *#change(removal: Removal): Task<MembershipResult> {
+    try {
+      for (;;) {
+        const result = yield* this.#checkAndSubmit(removal);
+        if (result !== "repeat") return result;
+      }
+    } catch (thrown) {
+      const error = thrown instanceof RaftError ? thrown : malformed(asError(thrown));
+      const { mark } = removal;
+      if (mark === null || error.outcome !== "not-executed") throw error;
+      // After a refusal, the hosts take replicas again by the time that the caller hears of it. An abort does not wait for that.
+      if (error.code === "aborted") this.#marks.withdraw(mark);
+      else yield* removal.call.wait((done) => this.#marks.withdraw(mark, () => done(null)));
+      throw error;
+    } finally {
+      if (removal.mark !== null) this.#marks.release(removal.mark);
+    }
   }
 
-  *#checkAndSubmit(current: Call): Task<void> {
+  *#checkAndSubmit(removal: Removal): Task<MembershipResult | "repeat"> {
     const { root } = this.#parts;
-    const { options, warnings } = yield* this.#check(current);
-    if (current.isAborted) return this.#finish(current, null, null);
-    current.abandon = submitChange(root, current.wanted, options, (error, result) => {
-      current.abandon = null;
-      const mayRepeat = current.options.expectedIndex === null && root.clock.now() < current.expiresAt;
-      if (error?.code === "configurationMoved" && mayRepeat) return this.#enqueue(current);
+    const { call, wanted, expiresAt } = removal;
+    const leaveQueue = (): void => (this.#queue.delete(removal) ? notify(this.#turns) : undefined);
+    this.#queue.add(removal);
+    try {
+      // The check of an earlier removal can last until its own deadline.
+      yield* call.until(() => this.#queue.values().next().value === removal, [this.#turns], { expiresAt });
+      const { options, warnings } = yield* this.#check(removal);
+      const result = yield* attempt(
+        call.request<MembershipResult>((done) => {
+          const giveUp = submitChange(root, wanted, options, done);
+          leaveQueue();
+          return giveUp;
+        }),
+      );
+      const error = result instanceof RaftError ? result : null;
+      const mayRepeat = removal.options.expectedIndex === null && root.clock.now() < expiresAt;
+      if (error?.code === "configurationMoved" && mayRepeat) return "repeat";
       if (error?.outcome !== "not-executed") for (const warning of warnings) root.warning(warning);
-      this.#finish(current, error, result === null || warnings.length === 0 ? result : { ...result, warnings });
-    });
-  }
-
-  /** After a refusal, the hosts take replicas again by the time that the caller hears of it. */
-  #finish(current: Call, error: RaftError | null, result: MembershipResult | null): void {
-    const { mark, isAborted } = current;
-    current.isAborted = true;
-    const settle = (): void => (isAborted ? undefined : current.settle(error, result));
-    if (mark !== null && error?.outcome === "not-executed") return this.#marks.withdraw(mark, settle);
-    if (mark !== null) this.#marks.release(mark);
-    settle();
+      if (result instanceof RaftError) throw result;
+      return warnings.length === 0 ? result : { ...result, warnings };
+    } finally {
+      leaveQueue();
+    }
   }
 
   /** Throws a RaftError to refuse the change. */
-  *#check(current: Call): Task<Checked> {
+  *#check(removal: Removal): Task<Checked> {
     const { root, farewell } = this.#parts;
-    const { wanted, options, expiresAt } = current;
+    const { call, wanted, options, expiresAt } = removal;
     const names = wanted.kind === "members" ? (wanted.remove ?? []) : [];
     // `submitChange` refuses the call itself if the host has stopped, or knows no leader or no such member.
-    if (
-      !root.isUp ||
-      root.running.raft.leaderId === null ||
-      current.isAborted ||
-      !hostsOf(root).some((id) => names.includes(memberName(id)))
-    )
+    if (!root.isUp || root.running.raft.leaderId === null || !hostsOf(root).some((id) => names.includes(memberName(id))))
       return { options, warnings: [] };
-    yield* call((done) => submitRead(root, "linearizable", this.#remainingMs(current), done));
+    yield* readList(call, root, this.#remainingMs(removal));
     const { configuration, configurationIndex, commitIndex } = root.running.raft;
     const expectedIndex = options.expectedIndex ?? configurationIndex;
     const leaving = hostsOf(root).filter((id) => names.includes(memberName(id)));
@@ -145,58 +143,71 @@ export class HostRemoval {
     if (configurationIndex > commitIndex) throw refusalError("changePending", root.leader());
     if (expectedIndex !== configurationIndex) throw refusalError("configurationMoved", root.leader());
 
-    const releases = new Releases(this.#parts, { kind: "removal", leaving }, yield* this.#mark(current, leaving));
-    let round = yield* this.#awaitReleases(current, releases, leaving);
-    const hasTime = (): boolean =>
-      !current.isAborted && root.clock.now() < expiresAt - electionTimeouts(root, MIN_CHANGE_TIMEOUTS);
+    const releases = new Releases(this.#parts, { kind: "removal", leaving }, yield* this.#mark(removal, leaving));
+    let round = yield* this.#awaitReleases(removal, releases, leaving);
+    const hasTime = (): boolean => root.clock.now() < expiresAt - electionTimeouts(root, MIN_CHANGE_TIMEOUTS);
     // A replica can have failed during a long wait.
-    if (yield* farewell.awaitIdle(leaving, hasTime)) round = yield* this.#awaitReleases(current, releases, leaving);
+    if (yield* farewell.awaitIdle(call, leaving, hasTime)) round = yield* this.#awaitReleases(removal, releases, leaving);
     const warnings = warningsOfRemoval(leaving, round, placementOf(root) !== null);
-    return { options: { ...options, expectedIndex, timeoutMs: this.#remainingMs(current) }, warnings };
+    return { options: { ...options, expectedIndex, timeoutMs: this.#remainingMs(removal) }, warnings };
   }
 
-  #remainingMs({ expiresAt }: Call): number {
+  #remainingMs({ expiresAt }: Removal): number {
     const { root } = this.#parts;
     return Math.ceil(Math.max(expiresAt - root.clock.now(), electionTimeouts(root, MIN_CHANGE_TIMEOUTS)) / 1000);
   }
 
   /** Returns the index of the list after which leaders must be confirmed. */
-  *#mark(current: Call, leaving: readonly MemberId[]): Task<Index> {
-    if (current.mark !== null) this.#marks.withdraw(current.mark);
-    current.mark = null;
+  *#mark(removal: Removal, leaving: readonly MemberId[]): Task<Index> {
+    if (removal.mark !== null) this.#marks.withdraw(removal.mark);
+    removal.mark = null;
     try {
-      current.mark = yield* this.#marks.set(leaving, (current.options.force ?? false) !== false, this.#remainingMs(current));
-      return current.mark;
+      removal.mark = yield* this.#marks.set(
+        removal.call,
+        leaving,
+        (removal.options.force ?? false) !== false,
+        this.#remainingMs(removal),
+      );
+      return removal.mark;
     } catch (error) {
+      removal.call.check();
       // Whatever became of the mark, no host was removed.
       const { code, message, retry } = error as RaftError;
       throw new RaftError(code, `the removal could not begin: ${message}`, { outcome: "not-executed", retry });
     }
   }
 
-  *#awaitReleases(current: Call, releases: Releases, leaving: readonly MemberId[]): Task<Round> {
+  *#awaitReleases(removal: Removal, releases: Releases, leaving: readonly MemberId[]): Task<Round> {
     const { root } = this.#parts;
-    const { force = false } = current.options;
+    const { force = false } = removal.options;
     const isGivenUp = (name: string): boolean => force === true || (force !== false && force.includes(name));
     const startedAt = root.clock.now();
-    const givesUpAt = Math.min(current.expiresAt, startedAt + electionTimeouts(root, FORCED_TIMEOUTS));
+    const givesUpAt = Math.min(removal.expiresAt, startedAt + electionTimeouts(root, FORCED_TIMEOUTS));
     for (;;) {
-      const round = yield* releases.nextRound();
+      const round = yield* releases.nextRound(removal.call);
       const [needed = [], unconfirmed = []] = [round.needed, round.unconfirmed].map((all) =>
         all.filter((name) => !isGivenUp(name)),
       );
       const now = root.clock.now();
-      if (needed.length > 0 || current.isAborted || (unconfirmed.length > 0 && now >= current.expiresAt))
+      if (needed.length > 0 || (unconfirmed.length > 0 && now >= removal.expiresAt))
         throw refusalOfRemoval(leaving, { ...round, needed, unconfirmed }, placementOf(root) !== null);
       if (round.unconfirmed.length === 0 || (unconfirmed.length === 0 && now >= givesUpAt)) return round;
       // Each round makes every host report on all its groups, so the pauses grow to an election timeout.
-      const resumesAt = Math.min(current.expiresAt, now + Math.min(now - startedAt, electionTimeouts(root, 1)));
-      do yield* pause(root);
-      while (root.isUp && !current.isAborted && root.clock.now() < resumesAt);
+      const resumesAt = Math.min(removal.expiresAt, now + Math.min(now - startedAt, electionTimeouts(root, 1)));
+      do yield* removal.call.pause();
+      while (root.isUp && root.clock.now() < resumesAt);
     }
   }
 }
 
+/** Only the wait in the queue can time out. */
+function explain(cause: Interruption): RaftError {
+  return cause === "timeout"
+    ? notExecuted(cause, "timeoutMs elapsed while this host was checking an earlier removal: wait for that call, or abort it")
+    : notExecuted(cause, "the signal was aborted before the change was requested");
+}
+
+/** A malformed change throws a TypeError, which must not crash the process. */
 function malformed({ message }: Error): RaftError {
   return invalid(`the change is malformed (${message}): a new member is { name, address }, and replace takes two arrays`);
 }

@@ -1,8 +1,10 @@
 /** Collects the groups' releases of departing hosts, in rounds of surveys. verdict.ts judges each round. */
+
 import type { Index, MemberId } from "../../../core/types.js";
-import { refuseIfStopped } from "../../group/requests.js";
-import { call, type Task } from "../../task.js";
-import { hostsOf, hostsText, listOf, pause, type StartedRoot } from "../host-view.js";
+import type { AbortableCall } from "../../process/abortable-call.js";
+import { throwIfStopped } from "../../process/abortable-call.js";
+import type { Task } from "../../task.js";
+import { hostsOf, hostsText, listOf, type StartedRoot } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import { hasStandIn } from "../list/stand-in.js";
 import type { GroupSurveys, Selection, Survey } from "../locating/group-surveys.js";
@@ -38,11 +40,11 @@ export class Releases {
   }
 
   /** Throws if this host stops. */
-  *nextRound(): Task<Round> {
+  *nextRound(call: AbortableCall): Task<Round> {
     const { root, leaders } = this.#parts;
-    while (root.isUp && leaders.since(this.#markedAt) === null) yield* pause(root);
-    const led = yield* this.#survey({ ledSince: this.#markedAt });
-    const all = yield* this.#survey("all");
+    while (root.isUp && leaders.since(this.#markedAt) === null) yield* call.pause();
+    const led = yield* this.#survey(call, { ledSince: this.#markedAt });
+    const all = yield* this.#survey(call, "all");
     const hosts = hostsOf(root);
     const standingOf = judgeDeparture(this.#departure, { led, all, hosts });
     const groups: Record<Standing, GroupRecord[]> = { released: [], weakened: [], needed: [], unconfirmed: [] };
@@ -69,12 +71,11 @@ export class Releases {
     };
   }
 
-  *#survey(groups: Selection): Task<Survey> {
+  *#survey(call: AbortableCall, groups: Selection): Task<Survey> {
     const { root, surveys } = this.#parts;
-    const ask = (): Task<Survey> => call((done) => surveys.run({ groups, onEnd: (result) => done(null, result) }));
-    const survey: Survey = root.isUp ? yield* ask() : new Map();
-    const stop = refuseIfStopped(root);
-    if (stop !== null) throw stop;
+    throwIfStopped(root);
+    const survey = yield* call.wait<Survey>((done) => surveys.run({ groups, onEnd: (result) => done(null, result) }));
+    throwIfStopped(root);
     return survey;
   }
 }

@@ -4,10 +4,12 @@
  *
  * A call's membership change goes to the leader before the withdrawal of its mark, so it is either earlier in the log, or lost.
  */
+
 import type { Index, MemberId } from "../../../core/types.js";
 import type { ProposeResult } from "../../api/node.js";
 import { submitProposal } from "../../group/requests.js";
-import { call, type Task } from "../../task.js";
+import type { AbortableCall } from "../../process/abortable-call.js";
+import type { Task } from "../../task.js";
 import { hostsOf, listOf, type StartedRoot } from "../host-view.js";
 import { encodeMark, encodeUnmark, type RemovalMark } from "../list/group-list.js";
 
@@ -28,11 +30,11 @@ export class RemovalMarks {
   }
 
   /** Returns the mark's index, which the caller must pass to `release` or `withdraw`. */
-  *set(hosts: readonly MemberId[], isForced: boolean, timeoutMs: number): Task<Index> {
+  *set(call: AbortableCall, hosts: readonly MemberId[], isForced: boolean, timeoutMs: number): Task<Index> {
     const command = encodeMark({ owner: this.#root.running.raft.id, hosts, isForced });
     this.#proposals += 1;
     try {
-      const { index } = yield* call<ProposeResult>((done) => submitProposal(this.#root, command, timeoutMs, done));
+      const { index } = yield* call.wait<ProposeResult>((done) => submitProposal(this.#root, command, timeoutMs, done));
       this.#held.add(index);
       return index;
     } finally {

@@ -3,10 +3,12 @@
  * left in motion, this file waits until every group has released the host (verdict.ts), marks it as `leaving`, and removes it. That mark
  * fails if the retirement was withdrawn meanwhile, and no withdrawal succeeds after it.
  */
+
 import type { Index, MemberId, Micros } from "../../../core/types.js";
 import { submitChange } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
-import { asError, call, runTask, type Task } from "../../task.js";
+import { AbortableCall } from "../../process/abortable-call.js";
+import { asError, runTask, type Task } from "../../task.js";
 import { electionTimeouts, hostsOf, hostsText, placementOf, revisionOf, type StartedRoot } from "../host-view.js";
 import type { Announcements } from "../placement/announcements.js";
 import { retiringIn } from "../placement/placement.js";
@@ -64,7 +66,7 @@ export class Retirements {
     this.#nextCheckAt = Number.POSITIVE_INFINITY;
     // A step fails if this host loses its leadership, or stops. The next check, here or elsewhere, starts over.
     runTask(
-      () => this.#advance(),
+      () => this.#advance(new AbortableCall(root)),
       () => {
         const isBlocked = [...this.#findings].some(
           ([id, { blockers }]) => blockers.length > 0 || backlogOfHost(root, this.#announcements, id).stuck > 0,
@@ -74,25 +76,24 @@ export class Retirements {
     );
   }
 
-  *#advance(): Task<void> {
+  *#advance(call: AbortableCall): Task<void> {
     const root = this.#root;
     const revision = revisionOf(root);
     for (const { id, stage } of placementOf(root)?.hosts ?? []) {
       // The findings belong to one revision, and a host may have been marked again since.
       if (revisionOf(root) !== revision) return;
       if (stage === "active" || !root.isUp || !hostsOf(root).includes(id)) continue;
-      const findings = this.#findings.get(id) ?? {
-        releases: new Releases(this.#parts, { kind: "retirement", leaving: [id] }, revisionOf(root)),
+      const findings = this.#findings.getOrInsertComputed(id, () => ({
+        releases: new Releases(this.#parts, { kind: "retirement", leaving: [id] }, revision),
         unconfirmed: new Map(),
         blockers: [],
-      };
-      this.#findings.set(id, findings);
-      if (stage === "leaving" || (yield* this.#release(id, findings))) yield* this.#remove(id, findings);
+      }));
+      if (stage === "leaving" || (yield* this.#release(call, id, findings))) yield* this.#remove(call, id, findings);
     }
   }
 
   /** Returns true once the host is `leaving`. */
-  *#release(host: MemberId, findings: Findings): Task<boolean> {
+  *#release(call: AbortableCall, host: MemberId, findings: Findings): Task<boolean> {
     const root = this.#root;
     const [placement, revision] = [placementOf(root), revisionOf(root)];
     const { groups, stuck } = backlogOfHost(root, this.#announcements, host);
@@ -104,7 +105,7 @@ export class Retirements {
       findings.blockers = [cannotRemove(host, cause)];
       return false;
     }
-    const round = yield* findings.releases.nextRound();
+    const round = yield* findings.releases.nextRound(call);
     const now = root.clock.now();
     findings.unconfirmed = new Map(
       round.unconfirmed.map((name) => {
@@ -120,15 +121,15 @@ export class Retirements {
     return yield* proposePlacement(root, withStage(placement, host, "leaving"));
   }
 
-  *#remove(host: MemberId, findings: Findings): Task<void> {
+  *#remove(call: AbortableCall, host: MemberId, findings: Findings): Task<void> {
     const root = this.#root;
-    yield* this.#parts.farewell.awaitIdle([host], () => root.running.raft.role === "leader");
+    yield* this.#parts.farewell.awaitIdle(call, [host], () => root.running.raft.role === "leader");
     // The change names the host, so the index keeps it from reaching a successor with the same name.
     const expectedIndex = root.running.raft.configurationIndex;
     if (!hostsOf(root).includes(host)) return;
     const options = { expectedIndex, timeoutMs: undefined, onProgress: null, untilCommitted: false };
     try {
-      yield* call((done) => submitChange(root, { kind: "members", remove: [memberName(host)] }, options, done));
+      yield* call.request((done) => submitChange(root, { kind: "members", remove: [memberName(host)] }, options, done));
     } catch (error) {
       findings.blockers = [cannotRemove(host, asError(error).message)];
     }

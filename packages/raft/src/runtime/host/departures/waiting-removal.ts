@@ -2,7 +2,9 @@
  * Repeats the verdict before a replacement of hosts completes, on the leader of group 0. The change can wait for its new hosts long
  * after its call has ended, and a replica can fail meanwhile. A forced change is not held back.
  */
+
 import type { Index, Micros } from "../../../core/types.js";
+import { AbortableCall } from "../../process/abortable-call.js";
 import { runTask } from "../../task.js";
 import { electionTimeouts, listOf, placementOf } from "../host-view.js";
 import type { RemovalMark } from "../list/group-list.js";
@@ -58,7 +60,7 @@ export class WaitingRemoval {
     if (root.clock.now() < check.nextAt) return false;
     check.nextAt = Number.POSITIVE_INFINITY;
     runTask(
-      () => check.releases.nextRound(),
+      () => check.releases.nextRound(new AbortableCall(root)),
       (_error, round) => {
         const now = root.clock.now();
         check.nextAt = now + electionTimeouts(root, CHECK_TIMEOUTS);

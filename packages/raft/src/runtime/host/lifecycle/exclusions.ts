@@ -10,15 +10,18 @@
  *
  * Requests are repeated until a leader responds, so a group without one keeps all its copies.
  */
+
 import { isBehind } from "../../../core/membership/tombstone.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
 import { submitRead } from "../../group/requests.js";
 import { nextRequestIdOf } from "../../group/unloading.js";
+import type { Exchange, Respond } from "../../process/exchange.js";
 import { perform, type Task } from "../../task.js";
-import type { ExclusionNote, Tombstone } from "../../wire/notes.js";
-import { electionTimeouts, hostsOf, listOf, ownIdOf, type Root, sendToHost } from "../host-view.js";
+import type { ResponseTo } from "../../wire/host-notes.js";
+import type { Tombstone } from "../../wire/notes.js";
+import { electionTimeouts, hostsOf, listOf, ownIdOf, type Root } from "../host-view.js";
 import { reportOf, reportOfTombstone } from "../locating/group-reports.js";
 import { type EraserParts, eraseGroups } from "./group-eraser.js";
 import type { GroupRecord } from "./group-files.js";
@@ -33,6 +36,7 @@ const MAX_BATCH = 64;
 
 interface Parts<Machine extends StateMachine> extends EraserParts<Machine> {
   readonly root: Root;
+  readonly exchange: Exchange;
   readonly phases: GroupPhases;
   readonly reopenings: Reopenings;
   readonly starter: GroupStarter<Machine>;
@@ -59,6 +63,10 @@ export class Exclusions<Machine extends StateMachine> {
 
   constructor(parts: Parts<Machine>) {
     this.#parts = parts;
+    parts.exchange.on("excluded", (note, from) => this.#excluded(note, from));
+    parts.exchange.serve("exclusionQuery", ({ groups }, respond, from) => {
+      for (const group of groups) this.#respond(group, respond, from);
+    });
   }
 
   /** Rule 3. Call this before the group's core starts. */
@@ -80,14 +88,10 @@ export class Exclusions<Machine extends StateMachine> {
     this.#nextRoundAt = clock.now() + electionTimeouts(root, ROUND_TIMEOUTS);
     const groups = this.#silentGroups();
     if (groups.length === 0) this.#candidates.clear();
-    else this.#ask(groups, root.running.driver.newRequestId());
+    else this.#ask(groups, this.#parts.exchange.newRequestId());
   }
 
-  received(from: MemberId, note: ExclusionNote): void {
-    if (note.kind === "exclusionQuery") {
-      for (const group of note.groups) this.#respond(from, note.requestId, group);
-      return;
-    }
+  #excluded(note: ResponseTo<"exclusionQuery">, from: MemberId): void {
     const candidate = this.#candidates.get(note.subject);
     if (candidate === undefined || note.requestId < candidate.firstRequestId || !hostsOf(this.#parts.root).includes(from)) return;
     candidate.tombstone = note.tombstone;
@@ -114,7 +118,7 @@ export class Exclusions<Machine extends StateMachine> {
 
   /** Those that have waited longest come first. */
   #ask(silent: readonly number[], requestId: number): void {
-    const { root, local } = this.#parts;
+    const { root, exchange, local } = this.#parts;
     const fresh = { firstRequestId: requestId, lastRequestId: 0, tombstone: null, failure: null };
     this.#candidates = new Map(silent.map((group) => [group, this.#candidates.get(group) ?? { ...fresh }]));
     const round = [...this.#candidates].sort(([, a], [, b]) => a.lastRequestId - b.lastRequestId).slice(0, MAX_PER_ROUND);
@@ -125,18 +129,18 @@ export class Exclusions<Machine extends StateMachine> {
       else groups.push(group);
     }
     if (groups.length === 0) return;
-    for (const id of hostsOf(root)) if (id !== ownIdOf(root)) sendToHost(root, id, { kind: "exclusionQuery", requestId, groups });
+    for (const id of hostsOf(root)) if (id !== ownIdOf(root)) exchange.send(id, { kind: "exclusionQuery", requestId, groups });
   }
 
   /** Rule 2. */
-  #respond(to: MemberId, requestId: number, group: number): void {
+  #respond(group: number, respond: Respond<"exclusionQuery">, to: MemberId): void {
     const node = this.#parts.local.get(group)?.node;
     if (node === undefined || tombstoneFor(to, node) === null) return;
     const term = node.running?.raft.currentTerm;
     submitRead(node, "linearizable", undefined, (error) => {
       // After an election, another leader may have confirmed the read.
       const tombstone = error === null && node.running?.raft.currentTerm === term ? tombstoneFor(to, node) : null;
-      if (tombstone !== null) sendToHost(this.#parts.root, to, { kind: "excluded", requestId, subject: group, tombstone });
+      if (tombstone !== null) respond({ subject: group, tombstone });
     });
   }
 

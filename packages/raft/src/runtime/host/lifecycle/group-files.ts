@@ -26,9 +26,10 @@ import type { Disk } from "../../ports.js";
 import { folderOf, GROUPS_FOLDER, groupsIn } from "../../process/group-folders.js";
 import { perform, type Task, together } from "../../task.js";
 import { type Field, listOf, oneOf, optional, struct, text, u64 } from "../../wire/fields.js";
+import type { GroupReport } from "../../wire/host-notes.js";
 import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
-import type { GroupReport, Tombstone } from "../../wire/notes.js";
-import { TOMBSTONE } from "../../wire/payload.js";
+import type { Tombstone } from "../../wire/notes.js";
+import { TOMBSTONE } from "../../wire/notes.js";
 
 export interface GroupName {
   /** A unique name of 1 to 255 bytes. */

@@ -15,7 +15,7 @@
  * A new phase also needs a look at `onDiskIn` and `hasNode` below, and at the lists of phases in reconciler.ts.
  */
 import { invariant } from "../../../core/invariants.js";
-import type { GroupReport } from "../../wire/notes.js";
+import type { GroupReport } from "../../wire/host-notes.js";
 import type { GroupRecord } from "./group-files.js";
 
 /** What the directory may hold of a group. `leftovers` are a folder or entries in the log, without the group's file. */

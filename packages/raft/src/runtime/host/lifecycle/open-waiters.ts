@@ -1,9 +1,10 @@
 /** The callers that wait for a listed group to open on this host, such as `createGroup` and `locate`. */
-import type { Micros } from "../../../core/types.js";
+
 import { type Outcome, RaftError } from "../../api/errors.js";
 import type { StateMachine } from "../../api/state-machine.js";
-import { type GiveUp, type Settle, settleNow } from "../../group/outcomes.js";
-import { type Timer, Timers } from "../../timers.js";
+import type { GiveUp } from "../../group/outcomes.js";
+import type { AbortableCall, Interruption } from "../../process/abortable-call.js";
+import type { Task } from "../../task.js";
 import { isRemoved, type Root } from "../host-view.js";
 import type { HostedGroup } from "./local-groups.js";
 
@@ -25,13 +26,6 @@ const REMOVED: Failure = {
   subject: { reason: "groupNotFound" },
 };
 
-interface Waiter<Machine extends StateMachine> {
-  readonly group: number;
-  readonly outcome: Outcome;
-  readonly settle: Settle<HostedGroup<Machine>>;
-  readonly timeout: Timer;
-}
-
 interface Parts<Machine extends StateMachine> {
   readonly root: Root;
   /** The group, if opening it has ended, even with a refusal. */
@@ -41,30 +35,34 @@ interface Parts<Machine extends StateMachine> {
   readonly reasonForDelay: (group: number) => string;
 }
 
+type Result<Machine extends StateMachine> = HostedGroup<Machine> | Failure;
+
 export class OpenWaiters<Machine extends StateMachine> {
   readonly #parts: Parts<Machine>;
-  readonly #timers: Timers;
-  readonly #byGroup = new Map<number, Set<Waiter<Machine>>>();
+  readonly #byGroup = new Map<number, Set<(result: Result<Machine>) => void>>();
 
   constructor(parts: Parts<Machine>) {
     this.#parts = parts;
-    this.#timers = new Timers(parts.root.clock);
   }
 
   /** `outcome` is that of the caller's own call, for the error if the group does not open. */
-  whenOpen(group: number, expiresAt: Micros, outcome: Outcome, settle: Settle<HostedGroup<Machine>>): GiveUp | null {
+  *whenOpen(call: AbortableCall, group: number, outcome: Outcome): Task<HostedGroup<Machine>> {
     const { root, opened, isClosed } = this.#parts;
-    if (isClosed()) return settleNow(settle, errorOf(CLOSED, outcome));
-    if (isRemoved(root, group)) return settleNow(settle, errorOf(REMOVED, outcome));
-    const waiter = { group, outcome, settle, timeout: this.#timers.create() };
-    this.#byGroup.getOrInsertComputed(group, () => new Set()).add(waiter);
     const hosted = opened(group);
-    if (hosted !== null) {
-      this.#settle(waiter, resultOf(hosted));
-      return null;
-    }
-    waiter.timeout.startAt(expiresAt, () => this.#settle(waiter, this.#timedOut(group)));
-    return () => this.#settle(waiter, ABORTED);
+    const known = isClosed() ? CLOSED : isRemoved(root, group) ? REMOVED : hosted && resultOf(hosted);
+    const explain = (cause: Interruption): RaftError => errorOf(cause === "timeout" ? this.#timedOut(group) : ABORTED, outcome);
+    const result =
+      known ?? (yield* call.wait<Result<Machine>>((done) => this.#listen(group, (each) => done(null, each)), { explain }));
+    if ("node" in result) return result;
+    throw errorOf(result, outcome);
+  }
+
+  #listen(group: number, listener: (result: Result<Machine>) => void): GiveUp {
+    const listeners = this.#byGroup.getOrInsertComputed(group, () => new Set()).add(listener);
+    return () => {
+      if (listeners.delete(listener) && listeners.size === 0 && this.#byGroup.get(group) === listeners)
+        this.#byGroup.delete(group);
+    };
   }
 
   /** A group has opened, or has a `refusal`. */
@@ -85,23 +83,14 @@ export class OpenWaiters<Machine extends StateMachine> {
     return { code: "timeout", message: `the group exists, but ${this.#parts.reasonForDelay(group)}`, retry: "now" };
   }
 
-  #settleAll(group: number, result: HostedGroup<Machine> | Failure): void {
-    for (const waiter of [...(this.#byGroup.get(group) ?? [])]) this.#settle(waiter, result);
-  }
-
-  /** Ignores a waiter that has already been settled. */
-  #settle(waiter: Waiter<Machine>, result: HostedGroup<Machine> | Failure): void {
-    const { group, outcome, settle, timeout } = waiter;
-    const waiters = this.#byGroup.get(group);
-    if (waiters?.delete(waiter) !== true) return;
-    if (waiters.size === 0) this.#byGroup.delete(group);
-    timeout.cancel();
-    if ("node" in result) settle(null, result);
-    else settle(errorOf(result, outcome), null);
+  #settleAll(group: number, result: Result<Machine>): void {
+    const listeners = this.#byGroup.get(group) ?? [];
+    this.#byGroup.delete(group);
+    for (const listener of listeners) listener(result);
   }
 }
 
-function resultOf<Machine extends StateMachine>(hosted: HostedGroup<Machine>): HostedGroup<Machine> | Failure {
+function resultOf<Machine extends StateMachine>(hosted: HostedGroup<Machine>): Result<Machine> {
   const { refusal, record } = hosted;
   if (refusal === null) return hosted;
   const message = `the group "${record.name}" exists, but cannot be opened on this node: ${refusal}`;

@@ -7,12 +7,14 @@
  *
  * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `dropUnusableNodes` follow in either order.
  */
+
 import { invariant } from "../../../core/invariants.js";
 import type { Index } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
 import type { Ports } from "../../ports.js";
 import type { ClosedGroups, Directory, FindGroup } from "../../process/data-directory.js";
+import type { Exchange } from "../../process/exchange.js";
 import type { IdleData } from "../../process/many-groups.js";
 import type { Task } from "../../task.js";
 import type { Summoner } from "../../wire/messages.js";
@@ -38,6 +40,7 @@ const MAX_NEEDED = 10_000;
 
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
   readonly root: Root;
+  readonly exchange: Exchange;
   readonly census: GroupCensus;
   readonly local: LocalGroups<Machine>;
   readonly phases: GroupPhases;

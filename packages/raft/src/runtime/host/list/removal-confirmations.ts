@@ -5,52 +5,43 @@
  *
  * The wait is bounded, and does not stop the group: removals.ts has done that, unless the removal skipped it.
  */
+
 import { isPlaceholder } from "../../../core/membership/configuration.js";
 import type { Index, MemberId, Micros } from "../../../core/types.js";
-import type { GiveUp } from "../../group/outcomes.js";
-import { type Timer, Timers } from "../../timers.js";
+import type { AbortableCall, Listeners } from "../../process/abortable-call.js";
+import { attempt, notify } from "../../process/abortable-call.js";
+import type { Exchange } from "../../process/exchange.js";
+import type { Task } from "../../task.js";
 import { encodeNote } from "../../wire/payload.js";
-import { electionTimeouts, groupsText, hostsOf, hostsText, ownIdOf, type Root } from "../host-view.js";
+import { electionTimeouts, groupsText, hostsOf, hostsText, isHostDown, ownIdOf, type Root } from "../host-view.js";
 
 export interface Removal {
   readonly name: string;
   /** The index of its entry in the group list. */
   readonly index: Index;
-  readonly expiresAt: Micros;
   /** False if the group was freed without waiting for it to stop. A host that does not confirm may then be serving it. */
   readonly hasStopped: boolean;
-}
-
-interface Wait extends Removal {
-  /** The hosts that have not confirmed. */
-  readonly missing: Set<MemberId>;
-  readonly timeout: Timer;
-  readonly done: (unconfirmed: readonly MemberId[]) => void;
 }
 
 export class RemovalConfirmations {
   readonly #root: Root;
   /** The index up to which each host has confirmed its removals, including this host. */
   readonly #confirmedThrough = new Map<MemberId, Index>();
-  readonly #waits = new Set<Wait>();
-  readonly #timers: Timers;
+  readonly #waits: Listeners = new Set();
   /** What the next warning is about. Many removals while a host is down cause one warning per election timeout. */
   readonly #unconfirmed = { groups: [] as string[], hosts: new Set<MemberId>() };
   #nextWarningAt: Micros = 0;
 
-  constructor(root: Root) {
+  constructor(root: Root, exchange: Exchange) {
     this.#root = root;
-    this.#timers = new Timers(root.clock);
-    root.whenStopped.add(() => {
-      for (const wait of this.#waits) this.#end(wait);
-    });
+    exchange.on("removedThrough", ({ index }, from) => this.#received(from, index));
   }
 
   /** This host's removals are durable up to `index`. */
   confirm(index: Index): void {
     const { hostProcess } = this.#root;
     const own = ownIdOf(this.#root);
-    if (own !== null) this.received(own, index);
+    if (own !== null) this.#received(own, index);
     for (const { name } of hostProcess.peers.connected) this.announceTo(name);
     hostProcess.flush();
   }
@@ -63,52 +54,37 @@ export class RemovalConfirmations {
   }
 
   /** A host has confirmed its removals up to `index`. */
-  received(from: MemberId, index: Index): void {
+  #received(from: MemberId, index: Index): void {
     this.#confirmedThrough.set(from, Math.max(index, this.#confirmedThrough.get(from) ?? 0));
-    this.#checkAll();
+    notify(this.#waits);
   }
 
-  /** Calls back with the hosts that have not confirmed, once all connected ones have, or the time is up. */
-  wait(removal: Removal, done: Wait["done"]): GiveUp {
+  /** Returns the hosts that have not confirmed, once all connected ones have. A timeout or an abort only ends the wait. */
+  *wait(call: AbortableCall, { name, index, hasStopped }: Removal): Task<readonly MemberId[]> {
     const root = this.#root;
     const missing = new Set(hostsOf(root).filter((id) => !isPlaceholder(id)));
-    const wait: Wait = { ...removal, missing, timeout: this.#timers.create(), done };
-    wait.timeout.startAt(Math.min(removal.expiresAt, root.clock.now() + electionTimeouts(root, 1)), () => this.#end(wait));
-    this.#waits.add(wait);
-    this.#check(wait);
-    return () => this.#end(wait);
+    const isComplete = (): boolean => {
+      for (const id of missing) if ((this.#confirmedThrough.get(id) ?? 0) >= index) missing.delete(id);
+      return root.hasStopped || missing.values().every((id) => isHostDown(root, id));
+    };
+    const expiresAt = Math.min(call.expiresAt, root.clock.now() + electionTimeouts(root, 1));
+    yield* attempt(call.until(isComplete, [this.#waits, root.whenStopped], { expiresAt }));
+    if (missing.size > 0 && !hasStopped) {
+      this.#unconfirmed.groups.push(name);
+      for (const id of missing) this.#unconfirmed.hosts.add(id);
+    }
+    this.#warnIfDue();
+    return [...missing];
   }
 
   /** Called once per heartbeat interval. It notices hosts that have gone down, and forgets what is no longer needed. */
   tick(): void {
     const root = this.#root;
-    this.#checkAll();
+    notify(this.#waits);
     this.#warnIfDue();
     const hosts = hostsOf(root);
     for (const id of this.#confirmedThrough.keys())
       if (id !== ownIdOf(root) && !hosts.includes(id)) this.#confirmedThrough.delete(id);
-  }
-
-  #checkAll(): void {
-    for (const wait of this.#waits) this.#check(wait);
-  }
-
-  #check(wait: Wait): void {
-    const { index, missing } = wait;
-    for (const id of missing) if ((this.#confirmedThrough.get(id) ?? 0) >= index) missing.delete(id);
-    const isDown = (id: MemberId): boolean => id !== ownIdOf(this.#root) && this.#root.hostProcess.isDown(id);
-    if ([...missing].every(isDown)) this.#end(wait);
-  }
-
-  #end(wait: Wait): void {
-    if (!this.#waits.delete(wait)) return;
-    wait.timeout.cancel();
-    if (wait.missing.size > 0 && !wait.hasStopped) {
-      this.#unconfirmed.groups.push(wait.name);
-      for (const id of wait.missing) this.#unconfirmed.hosts.add(id);
-    }
-    this.#warnIfDue();
-    wait.done([...wait.missing]);
   }
 
   #warnIfDue(): void {

@@ -8,16 +8,21 @@
  * Reports go to the leader at once. If the group is not free by the next heartbeat, they go to all hosts, so that any of them can take
  * over as the leader, or say what the removal is waiting for.
  */
+
 import { isPlaceholder } from "../../../core/membership/configuration.js";
 import type { Index, MemberId, Micros } from "../../../core/types.js";
+import type { RaftError } from "../../api/errors.js";
 import { URGENT_CALLER } from "../../api/node-call-options.js";
-import type { GiveUp } from "../../group/outcomes.js";
 import { submitProposal } from "../../group/requests.js";
 import type { PeerHello } from "../../ports.js";
-import { type Timer, Timers } from "../../timers.js";
-import type { StopReport } from "../../wire/notes.js";
-import { encodeNote, MAX_REPORTS } from "../../wire/payload.js";
-import { electionTimeouts, groupsText, hostsOf, hostsText, listOf, ownIdOf, type Root, started } from "../host-view.js";
+import type { AbortableCall, Interruption, Listeners } from "../../process/abortable-call.js";
+import { notify } from "../../process/abortable-call.js";
+import type { Exchange } from "../../process/exchange.js";
+import type { Task } from "../../task.js";
+import type { Timer } from "../../timers.js";
+import type { StopReport } from "../../wire/host-notes.js";
+import { MAX_REPORTS } from "../../wire/host-notes.js";
+import { chunksOf, electionTimeouts, groupsText, hostsOf, hostsText, listOf, ownIdOf, type Root, started } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import type { DurableStops } from "../lifecycle/group-stopper.js";
 import { encodeFree, type GroupList } from "./group-list.js";
@@ -29,17 +34,9 @@ const MAX_FREED_AT_ONCE = 1024;
 const FORCE_REMOVAL = "removeGroup with force";
 const FORCE_REPLACEMENT = "restoreGroup with replace and force";
 
-/** Why a caller has stopped waiting, or null if the group is free. */
-export type Interruption = "timeout" | "aborted" | "closed" | null;
-
-interface Waiter {
-  readonly group: number;
-  readonly timeout: Timer;
-  readonly done: (interruption: Interruption) => void;
-}
-
 export class Removals {
   readonly #root: Root;
+  readonly #exchange: Exchange;
   readonly #own: DurableStops;
   /** The reports on each group, by host. */
   readonly #stops = new Map<number, Map<MemberId, ReceivedStop>>();
@@ -50,21 +47,17 @@ export class Removals {
   /** How many of this host's reports were sent on each connection. This host is its own recipient, under the key `#root`. */
   #sent = new WeakMap<PeerHello | Root, number>();
   #repeatAt: Micros = 0;
-  readonly #waiters = new Set<Waiter>();
+  readonly #onFreed: Listeners = new Set();
   /** The `lastRemoval` of the list at the last review. */
   #reviewedThrough: Index = 0;
-  readonly #timers: Timers;
   readonly #nextVerdicts: Timer;
 
-  constructor(root: Root, own: DurableStops) {
+  constructor(root: Root, exchange: Exchange, own: DurableStops) {
+    this.#exchange = exchange;
     this.#root = root;
     this.#own = own;
-    this.#timers = new Timers(root.clock);
-    this.#nextVerdicts = this.#timers.create();
-    root.whenStopped.add(() => {
-      for (const waiter of this.#waiters) this.#end(waiter, "closed");
-      this.#timers.stop();
-    });
+    this.#nextVerdicts = root.timers.create();
+    exchange.on("groupsStopped", ({ reports }, from) => this.#received(from, reports));
   }
 
   /** This host has stopped further groups. */
@@ -73,12 +66,10 @@ export class Removals {
     this.#report([ownIdOf(root), root.running?.raft.leaderId ?? null].filter((id) => id !== null));
   }
 
-  received(from: MemberId, reports: readonly StopReport[]): void {
+  #received(from: MemberId, reports: readonly StopReport[]): void {
     const receivedAt = this.#root.clock.now();
     for (const report of reports) {
-      const stops = this.#stops.get(report.group) ?? new Map<MemberId, ReceivedStop>();
-      if (!stops.has(from)) stops.set(from, { report, receivedAt });
-      this.#stops.set(report.group, stops);
+      this.#stops.getOrInsertComputed(report.group, () => new Map()).getOrInsert(from, { report, receivedAt });
       this.#unjudged.add(report.group);
     }
     this.#nextVerdicts.nextTurnIfIdle(() => this.#freeStopped());
@@ -89,7 +80,7 @@ export class Removals {
     const list = listOf(this.#root);
     if (list === "notStarted" || list.lastRemoval === this.#reviewedThrough) return;
     this.#reviewedThrough = list.lastRemoval;
-    for (const waiter of this.#waiters) if (list.hasFreed(waiter.group)) this.#end(waiter, null);
+    notify(this.#onFreed);
   }
 
   /** Called once per heartbeat interval. */
@@ -118,24 +109,10 @@ export class Removals {
       const recipient = id === ownIdOf(root) ? root : root.hostProcess.peers.helloOf(id);
       if (recipient === null) continue;
       const sent = this.#sent.get(recipient) ?? 0;
-      if (sent < count && this.#send(id, this.#own.after(sent))) this.#sent.set(recipient, count);
+      if (sent >= count) continue;
+      const notes = chunksOf(this.#own.after(sent), MAX_REPORTS).map((reports) => ({ kind: "groupsStopped", reports }) as const);
+      if (this.#exchange.send(id, ...notes)) this.#sent.set(recipient, count);
     }
-    root.hostProcess.flush();
-  }
-
-  /** Returns false if the connection has not taken all reports. */
-  #send(to: MemberId, all: readonly StopReport[]): boolean {
-    if (to === ownIdOf(this.#root)) {
-      this.received(to, all);
-      return true;
-    }
-    const { peers } = this.#root.hostProcess;
-    const connection = peers.connectionTo(to, "main");
-    for (let from = 0; from < all.length; from += MAX_REPORTS) {
-      const reports = all.slice(from, from + MAX_REPORTS);
-      if (connection === null || !peers.send(connection, encodeNote(0, { kind: "groupsStopped", reports }))) return false;
-    }
-    return true;
   }
 
   #freeStopped(): void {
@@ -153,7 +130,7 @@ export class Removals {
       else if (is !== "leased") this.#unjudged.delete(group);
     }
     const limit = Math.min(MAX_FREED_AT_ONCE, Math.ceil(root.options.maxEntryBytes / 8));
-    while (stopped.length > 0) this.#free(stopped.splice(0, limit));
+    for (const groups of chunksOf(stopped, limit)) this.#free(groups);
   }
 
   /** After a failure, the groups are still `#unjudged`, so the next tick repeats it. */
@@ -172,25 +149,18 @@ export class Removals {
     return (record) => judgeStop({ record, stops: this.#stops.get(record.group) ?? new Map(), hosts, promisesExpiredBy });
   }
 
-  /** Waits until a group that is being removed is free. `done` can be called before this returns. */
-  whenFreed(group: number, expiresAt: Micros, done: Waiter["done"]): GiveUp {
-    const waiter = { group, timeout: this.#timers.create(), done };
-    const list = listOf(this.#root);
-    this.#waiters.add(waiter);
-    if (list !== "notStarted" && list.hasFreed(group)) this.#end(waiter, null);
-    else if (this.#root.hasStopped) this.#end(waiter, "closed");
-    else waiter.timeout.startAt(expiresAt, () => this.#end(waiter, "timeout"));
-    return (code) => this.#end(waiter, code);
-  }
-
-  #end(waiter: Waiter, interruption: Interruption): void {
-    if (!this.#waiters.delete(waiter)) return;
-    waiter.timeout.cancel();
-    waiter.done(interruption);
+  /** Waits until a group that is being removed is free. `failure` turns the reason for giving up into the caller's error. */
+  *whenFreed(call: AbortableCall, group: number, failure: (code: Interruption | "closed", why: string) => RaftError): Task<void> {
+    const root = started(this.#root);
+    const isFree = (): boolean => listOf(root).hasFreed(group);
+    const explain = (cause: Interruption): RaftError =>
+      failure(cause, cause === "timeout" ? this.#obstacleTo(group) : "the signal was aborted, but the removal continues");
+    yield* call.until(() => isFree() || root.hasStopped, [this.#onFreed, root.whenStopped], { explain });
+    if (!isFree()) throw failure("closed", "this host has stopped, but the removal continues");
   }
 
   /** What the removal of a group is waiting for, and what to do about it. */
-  obstacleTo(group: number): string {
+  #obstacleTo(group: number): string {
     const list = listOf(this.#root);
     const record = list === "notStarted" ? undefined : list.removing.get(group);
     const advice = record === undefined ? null : adviceOn([this.#judge()(record)], this.#forcingCall(record));

@@ -7,7 +7,7 @@ import type { Group } from "../../group/group.js";
 import { notExecuted, type Settle } from "../../group/outcomes.js";
 import { memberName } from "../../member-id.js";
 import { Timers } from "../../timers.js";
-import type { GroupReport } from "../../wire/notes.js";
+import type { GroupReport } from "../../wire/host-notes.js";
 import { type HostView, hostsOf, ownIdOf } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import { laterOf, reportOf } from "./group-reports.js";

@@ -4,7 +4,8 @@ import { MAX_MEMBERS } from "../../../core/membership/configuration-codec.js";
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { MemberId } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
-import type { GroupReport, Tombstone } from "../../wire/notes.js";
+import type { GroupReport } from "../../wire/host-notes.js";
+import type { Tombstone } from "../../wire/notes.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 
 /** For a group that this host keeps failing to start. Without a report, the host would count as running it. */

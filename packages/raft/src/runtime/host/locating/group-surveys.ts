@@ -2,13 +2,15 @@
  * A survey asks all hosts for the current voters of their groups, because group 0 knows only the initial ones. This file runs this
  * host's surveys, and responds to those of the others. Each response also carries the number of replicas on its host.
  */
-import type { Index, MemberId, Micros } from "../../../core/types.js";
+
+import type { Index, MemberId } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
 import { GROUP } from "../../log/group-log.js";
-import { type Timer, Timers } from "../../timers.js";
-import type { GroupReport, SurveyNote } from "../../wire/notes.js";
-import { encodeNote, MAX_REPORTS } from "../../wire/payload.js";
-import { electionTimeouts, type HostView, hostsOf, listOf, started } from "../host-view.js";
+import { startCall } from "../../process/abortable-call.js";
+import type { Exchange, Question, Respond, Rounds } from "../../process/exchange.js";
+import type { GroupReport, ResponseTo } from "../../wire/host-notes.js";
+import { MAX_REPORTS } from "../../wire/host-notes.js";
+import { chunksOf, electionTimeouts, type HostView, hostsOf, listOf, started } from "../host-view.js";
 import { reportOf, reportOfLeader, reportOfUnstarted } from "./group-reports.js";
 
 /** The reports of each host that is known to be running. */
@@ -27,17 +29,6 @@ interface Request {
   readonly onEnd?: (survey: Survey) => void;
 }
 
-/** A survey in progress. */
-interface Run extends Request {
-  readonly requestId: number;
-  readonly hosts: readonly MemberId[];
-  readonly deadline: Micros;
-  readonly complete: Map<MemberId, readonly GroupReport[]>;
-  /** The hosts that have been asked, with the reports that have arrived so far. A long response takes several notes. */
-  readonly partial: Map<MemberId, GroupReport[]>;
-  readonly nextRound: Timer;
-}
-
 interface Subject extends HostView {
   /** The replicas that this host runs, or is about to open. */
   readonly replicaCount: number;
@@ -46,92 +37,58 @@ interface Subject extends HostView {
 
 export class GroupSurveys {
   readonly #host: Subject;
+  readonly #exchange: Exchange;
   /** The number of replicas that each other host last reported. ../list/capacity.ts adds the groups that it has created since. */
   readonly replicaCounts = new Map<MemberId, number>();
-  /** By request ID. */
-  readonly #runs = new Map<number, Run>();
-  readonly #timers: Timers;
 
-  constructor(host: Subject) {
+  constructor(host: Subject, exchange: Exchange) {
     this.#host = host;
-    this.#timers = new Timers(host.root.clock);
-    host.root.whenStopped.add(() => {
-      for (const run of this.#runs.values()) this.#end(run);
+    this.#exchange = exchange;
+    exchange.on("replicaCount", ({ count }, from) => this.replicaCounts.set(from, count));
+    exchange.serve("groupsRequest", (_, respond, from) => this.#respond("all", respond, from));
+    exchange.serve("groupsQuery", ({ groups }, respond, from) => this.#respond(groups, respond, from));
+    exchange.serve("leadersQuery", ({ revision }, respond, from) => {
+      if (host.leaders.since(revision) !== null) this.#respond({ ledSince: revision }, respond, from);
     });
   }
 
   /** Starts a survey, which may end before this returns. Group 0 must be running. */
-  run(request: Request): void {
+  run({ groups, onResponse, onEnd }: Request): void {
     const root = started(this.#host.root);
     const hosts = hostsOf(root);
     for (const id of this.replicaCounts.keys()) if (!hosts.includes(id)) this.replicaCounts.delete(id);
-    const run: Run = {
-      ...request,
-      requestId: root.running.driver.newRequestId(),
-      hosts,
-      // After this time, a silent host counts as down for its groups too.
-      deadline: root.clock.now() + electionTimeouts(root, 1),
-      complete: new Map([[root.running.raft.id, this.#ownReports(request.groups)]]),
-      partial: new Map(),
-      nextRound: this.#timers.create(),
+    const complete = new Map<MemberId, readonly GroupReport[]>([[root.running.raft.id, this.#ownReports(groups)]]);
+    /** A long response takes several notes. */
+    const partial = new Map<MemberId, GroupReport[]>();
+    const rounds: Rounds<ResponseTo<"groupsQuery">> = {
+      hosts: () => hosts.filter((id) => !complete.has(id) && !partial.has(id)),
+      onResponse(response, from) {
+        if (complete.has(from)) return;
+        const reports = partial.getOrInsert(from, []);
+        reports.push(...response.reports);
+        if (response.remaining > 0) return;
+        complete.set(from, reports);
+        onResponse?.(from, reports);
+      },
+      isComplete: () => hosts.every((id) => complete.has(id)),
     };
-    this.#runs.set(run.requestId, run);
-    this.#ask(run);
+    // After this time, a silent host counts as down for its groups too.
+    const expiresAt = root.clock.now() + electionTimeouts(root, 1);
+    startCall(
+      root,
+      { expiresAt },
+      (call) => this.#exchange.ask(call, questionFor(groups), rounds),
+      () => onEnd?.(complete),
+    );
   }
 
-  received(from: MemberId, note: SurveyNote): void {
-    if (note.kind === "groupsResponse") this.#collect(from, note);
-    else if (note.kind === "replicaCount") this.replicaCounts.set(from, note.count);
-    else if (note.kind !== "leadersQuery") this.#respond(from, note.requestId, note.kind === "groupsQuery" ? note.groups : "all");
-    else if (this.#host.leaders.since(note.revision) !== null) this.#respond(from, note.requestId, { ledSince: note.revision });
-  }
-
-  /** Repeats, because just after a start, the connection for the request or the one for the response may not be open yet. */
-  #ask(run: Run): void {
-    const { clock, options, hostProcess } = this.#host.root;
-    const { peers } = hostProcess;
-    const { groups, requestId, complete, partial, deadline } = run;
-    for (const id of run.hosts) {
-      const connection = peers.connectionTo(id, "main");
-      const isResponding = (partial.get(id)?.length ?? 0) > 0;
-      if (connection === null || complete.has(id) || isResponding) continue;
-      if (peers.send(connection, encodeNote(0, requestFor(groups, requestId)))) partial.set(id, []);
-    }
-    if (isComplete(run) || clock.now() >= deadline) return this.#end(run);
-    run.nextRound.startAt(Math.min(deadline, clock.now() + options.heartbeatIntervalMs * 1000), () => this.#ask(run));
-    hostProcess.flush();
-  }
-
-  #collect(from: MemberId, response: Extract<SurveyNote, { kind: "groupsResponse" }>): void {
-    const run = this.#runs.get(response.requestId);
-    const reports = run?.partial.get(from);
-    if (run === undefined || reports === undefined) return;
-    reports.push(...response.reports);
-    if (response.remaining > 0) return;
-    run.partial.delete(from);
-    run.complete.set(from, reports);
-    run.onResponse?.(from, reports);
-    if (isComplete(run)) this.#end(run);
-  }
-
-  #end(run: Run): void {
-    run.nextRound.cancel();
-    if (this.#runs.delete(run.requestId)) run.onEnd?.(run.complete);
-  }
-
-  #respond(to: MemberId, requestId: number, groups: Selection): void {
-    const { hostProcess } = this.#host.root;
-    const { peers } = hostProcess;
-    const connection = peers.connectionTo(to, "main");
-    if (connection === null) return;
-    peers.send(connection, encodeNote(0, { kind: "replicaCount", count: this.#host.replicaCount }));
-    const left = this.#ownReports(groups);
+  #respond(groups: Selection, respond: Respond<"groupsQuery">, to: MemberId): void {
+    if (!this.#exchange.reaches(to)) return;
+    this.#exchange.send(to, { kind: "replicaCount", count: this.#host.replicaCount });
+    const own = this.#ownReports(groups);
     // A host without any of the groups responds too.
-    do {
-      const reports = left.splice(0, MAX_REPORTS);
-      if (!peers.send(connection, encodeNote(0, { kind: "groupsResponse", requestId, remaining: left.length, reports }))) break;
-    } while (left.length > 0);
-    hostProcess.flush();
+    const chunks = own.length === 0 ? [own] : chunksOf(own, MAX_REPORTS);
+    respond(...chunks.map((reports, index) => ({ reports, remaining: own.length - index * MAX_REPORTS - reports.length })));
   }
 
   /** A node that has not been added to its group yet knows no voters, and is left out. */
@@ -160,13 +117,7 @@ export class GroupSurveys {
   }
 }
 
-function requestFor(groups: Selection, requestId: number): SurveyNote {
-  if (groups === "all") return { kind: "groupsRequest", requestId };
-  return "ledSince" in groups
-    ? { kind: "leadersQuery", requestId, revision: groups.ledSince }
-    : { kind: "groupsQuery", requestId, groups };
-}
-
-function isComplete({ hosts, complete }: Run): boolean {
-  return hosts.every((id) => complete.has(id));
+function questionFor(groups: Selection): Question<"groupsRequest" | "groupsQuery" | "leadersQuery"> {
+  if (groups === "all") return { kind: "groupsRequest" };
+  return "ledSince" in groups ? { kind: "leadersQuery", revision: groups.ledSince } : { kind: "groupsQuery", groups };
 }

@@ -1,12 +1,13 @@
 /** Implements `host.locate`: finds a name in the group list, and asks group-locator.ts for the voters of that group. */
-import type { Micros } from "../../../core/types.js";
-import type { RaftError } from "../../api/errors.js";
+
+import { RaftError } from "../../api/errors.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { type GiveUp, notExecuted, type Settle, WHO_IS_UP } from "../../group/outcomes.js";
-import { deadline, submitRead } from "../../group/requests.js";
-import { call, runTask, type Task } from "../../task.js";
-import { Timers } from "../../timers.js";
-import { listOf, type Root } from "../host-view.js";
+import { deadline } from "../../group/requests.js";
+import type { AbortableCall, Interruption } from "../../process/abortable-call.js";
+import { attempt, CAUSE_OF, startCall } from "../../process/abortable-call.js";
+import type { Task } from "../../task.js";
+import { listOf, type Root, readList } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import type { LocalGroups } from "../lifecycle/local-groups.js";
 import type { GroupLocator } from "./group-locator.js";
@@ -25,35 +26,23 @@ interface Request {
   readonly timeoutMs: number | undefined;
 }
 
-/** A timeout or an abort settles the call at once. Its task runs to its end, and the result is dropped. */
 export function locateByName<Machine extends StateMachine>(
   parts: Parts<Machine>,
   request: Request,
   settle: Settle<GroupLocation | "absent">,
-): GiveUp | null {
+): GiveUp {
   const { root } = parts;
-  const expiresAt = deadline(root, request.timeoutMs);
-  const timeout = new Timers(root.clock).create();
-  let isSettled = false;
-  const finish: typeof settle = (error, location) => {
-    if (isSettled) return;
-    isSettled = true;
-    timeout.cancel();
-    settle(error, location);
-  };
-  const giveUp = (code: "timeout" | "aborted"): void => {
-    const cause = code === "timeout" ? "timeoutMs elapsed" : "the signal was aborted";
-    finish(
-      notExecuted(code, `${cause} before the group was located. ${root.blocker ?? root.hostProcess.cpu.warning ?? WHO_IS_UP}`),
-      null,
+  const explain = (cause: Interruption): RaftError =>
+    notExecuted(
+      cause,
+      `${CAUSE_OF[cause]} before the group was located. ${root.blocker ?? root.hostProcess.cpu.warning ?? WHO_IS_UP}`,
     );
-  };
-  runTask(
-    () => findAndLocate(parts, request, expiresAt),
-    (error, location) => finish(error as RaftError | null, location),
+  return startCall(
+    root,
+    { expiresAt: deadline(root, request.timeoutMs), explain },
+    (call) => findAndLocate(call, parts, request),
+    settle,
   );
-  if (!isSettled) timeout.startAt(expiresAt, () => giveUp("timeout"));
-  return giveUp;
 }
 
 /**
@@ -72,29 +61,25 @@ export function knownGroup<Machine extends StateMachine>(
 }
 
 function* findAndLocate<Machine extends StateMachine>(
+  call: AbortableCall,
   { root, local, locator }: Parts<Machine>,
   { name, refresh, timeoutMs }: Request,
-  expiresAt: Micros,
 ): Task<GroupLocation | "absent"> {
   const listed = (): GroupRecord | null => {
     const list = listOf(root);
     return list === "notStarted" ? null : list.find(name);
   };
-  if (listed() === null || knownGroup(root, local, name) === null)
-    yield* call((done) => submitRead(root, "linearizable", timeoutMs, done));
+  if (listed() === null || knownGroup(root, local, name) === null) yield* readList(call, root, timeoutMs);
   for (;;) {
     const record = listed();
     if (record === null) return "absent";
     // If this host is about to run the group, the location must say so.
-    const error = local.isForeign(record)
-      ? null
-      : yield* call<RaftError | null>((done) =>
-          local.waiters.whenOpen(record.group, expiresAt, "not-executed", (failure) => done(null, failure)),
-        );
+    const opened = local.isForeign(record) ? null : yield* attempt(local.waiters.whenOpen(call, record.group, "not-executed"));
+    call.check();
     // A group whose node has failed to open here may well run elsewhere.
     const hasNode = local.get(record.group) !== undefined;
-    if (error === null || hasNode) return yield* call((done) => locator.locate(record, refresh, done));
+    if (!(opened instanceof RaftError) || hasNode) return yield* call.wait((done) => locator.locate(record, refresh, done));
     // If the group was removed meanwhile, look again, because a new group may have its name.
-    if (listed() === record) throw error;
+    if (listed() === record) throw opened;
   }
 }

@@ -6,7 +6,7 @@
  */
 import type { MemberId } from "../../../core/types.js";
 import { memberName } from "../../member-id.js";
-import type { GroupReport } from "../../wire/notes.js";
+import type { GroupReport } from "../../wire/host-notes.js";
 import { hasStandIn } from "../list/stand-in.js";
 import { isQuorumOf } from "./group-reports.js";
 

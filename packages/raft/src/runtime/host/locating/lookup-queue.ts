@@ -1,7 +1,7 @@
 /** Collects the lookups that need a new survey. Every host responds to every survey, so surveys are shared, and spaced out. */
 import type { Micros } from "../../../core/types.js";
 import { type Timer, Timers } from "../../timers.js";
-import { MAX_QUERIED } from "../../wire/payload.js";
+import { MAX_QUERIED } from "../../wire/host-notes.js";
 import { listOf, type Root } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import type { Scope } from "./group-surveys.js";

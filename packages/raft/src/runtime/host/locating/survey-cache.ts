@@ -3,7 +3,7 @@
  * it. The report says where the group runs, and the survey says how far that can be trusted.
  */
 import type { MemberId, Micros } from "../../../core/types.js";
-import type { GroupReport } from "../../wire/notes.js";
+import type { GroupReport } from "../../wire/host-notes.js";
 import { electionTimeouts, listOf, type Root } from "../host-view.js";
 import { laterOf } from "./group-reports.js";
 import type { Scope } from "./group-surveys.js";

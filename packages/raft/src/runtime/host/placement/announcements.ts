@@ -2,8 +2,10 @@
  * Each host tells the others of its option, and of the moves that its leaders have left. It does so once per election timeout,
  * and at once on a new connection. Without the option, a host sends nothing until the list has had a placement.
  */
+
 import type { MemberId, Micros } from "../../../core/types.js";
-import type { PlacementNote } from "../../wire/notes.js";
+import type { Exchange } from "../../process/exchange.js";
+import type { PlacementNote } from "../../wire/host-notes.js";
 import { encodeNote } from "../../wire/payload.js";
 import { electionTimeouts, hostsOf, ownIdOf, type Root } from "../host-view.js";
 
@@ -15,9 +17,10 @@ export class Announcements {
   #own: PlacementNote | null = null;
   #nextAt: Micros = 0;
 
-  constructor(root: Root, describe: () => PlacementNote | null) {
+  constructor(root: Root, exchange: Exchange, describe: () => PlacementNote | null) {
     this.#root = root;
     this.#describe = describe;
+    exchange.on("placement", (note, from) => this.#received.set(from, note));
   }
 
   /** Null for a host that is down or has restarted since it announced, because it may have been rolled back. */
@@ -27,10 +30,6 @@ export class Announcements {
     const note = this.#received.get(id);
     return note !== undefined && !hostProcess.isDown(id) && note.boot === hostProcess.peers.helloOf(id)?.boot ? note : null;
   };
-
-  received(from: MemberId, note: PlacementNote): void {
-    this.#received.set(from, note);
-  }
 
   connected(name: string): void {
     const { peers } = this.#root.hostProcess;

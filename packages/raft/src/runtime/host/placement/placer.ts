@@ -2,20 +2,22 @@
  * Implements `placement`: it connects the parts in this folder, and answers the questions that the rest of the host has for them. Once
  * the list records a number of replicas, a host follows it, whatever its own option says.
  */
+
 import { isPlaceholder } from "../../../core/membership/configuration.js";
 import type { MemberId } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { Group } from "../../group/group.js";
 import type { WantedChange } from "../../group/membership/membership.js";
-import { refuseIfStopped } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
+import type { AbortableCall } from "../../process/abortable-call.js";
+import { throwIfStopped } from "../../process/abortable-call.js";
 import type { ProcessResources } from "../../process/process-resources.js";
 import type { Task } from "../../task.js";
-import type { PlacementNote } from "../../wire/notes.js";
+import type { PlacementNote } from "../../wire/host-notes.js";
 import { isBeingRemoved, type MarkGuard } from "../departures/marks.js";
-import { RetireCalls, refusal } from "../departures/retire-calls.js";
+import { refusal } from "../departures/retire-calls.js";
 import { failedReplicasOf, stuckReasonOf } from "../health/failed-replicas.js";
-import { electionTimeouts, type HostView, hostsOf, isHostDown, pause, placementOf, type Root, revisionOf } from "../host-view.js";
+import { electionTimeouts, type HostView, hostsOf, isHostDown, placementOf, type Root, revisionOf } from "../host-view.js";
 import type { Capacity } from "../list/capacity.js";
 import { refused } from "../list/group-calls.js";
 import { Announcements } from "./announcements.js";
@@ -44,7 +46,6 @@ export class Placer {
   readonly #capacity: Capacity;
   readonly #options: PlacementOptions | null;
   readonly #registrar: Registrar;
-  readonly #calls: RetireCalls;
 
   constructor(host: Subject, hostProcess: ProcessResources, capacity: Capacity, options: PlacementOptions | null) {
     const { root } = host;
@@ -52,11 +53,10 @@ export class Placer {
     this.#root = root;
     this.#capacity = capacity;
     this.#options = options;
-    const announcements = new Announcements(root, () => this.#describe());
+    const announcements = new Announcements(root, hostProcess.exchange, () => this.#describe());
     this.announcements = announcements;
     this.mover = new Mover(host, hostProcess, capacity, host.guard);
     this.#registrar = new Registrar({ root, announcements, replicas: options?.replicas ?? 0 });
-    this.#calls = new RetireCalls({ root, announcements, recorded: (id) => this.recorded(id) });
   }
 
   /** Whether the cluster chooses the voters, or will once all hosts agree. */
@@ -67,9 +67,6 @@ export class Placer {
   get warning(): string | null {
     return this.#registrar.warning;
   }
-
-  readonly retire: RetireCalls["retire"] = (...request) => this.#calls.retire(...request);
-  readonly cancelRetirement: RetireCalls["cancel"] = (...request) => this.#calls.cancel(...request);
 
   /** Called once per heartbeat interval. */
   tick(): void {
@@ -145,18 +142,17 @@ export class Placer {
   }
 
   /** Returns the placement once it includes this host, or throws the reason why it does not. */
-  *recorded(host: MemberId): Task<Placement> {
+  *recorded(call: AbortableCall, host: MemberId): Task<Placement> {
     const root = this.#root;
     if (isPlaceholder(host))
       throw refused(
         "unknownMember",
         `${memberName(host)} has never connected: remove it with host.membership.remove(${JSON.stringify(memberName(host))})`,
       );
-    for (const deadline = root.clock.now() + electionTimeouts(root, RECORD_TIMEOUTS); ; yield* pause(root)) {
+    for (const deadline = root.clock.now() + electionTimeouts(root, RECORD_TIMEOUTS); ; yield* call.pause()) {
       const placement = placementOf(root);
       if (placement !== null && hostIn(placement, host) !== undefined) return placement;
-      const stop = refuseIfStopped(root);
-      if (stop !== null) throw stop;
+      throwIfStopped(root);
       if (!this.isOn)
         throw refusal("this call requires the placement option on every host, such as placement: { replicas: 3 }", "notPlaced");
       if (root.clock.now() < deadline) continue;

@@ -9,7 +9,7 @@
 import { type Configuration, isPlaceholder } from "../../../core/membership/configuration.js";
 import type { MemberId } from "../../../core/types.js";
 import { parseAddress } from "../../api/address.js";
-import type { PlacementNote } from "../../wire/notes.js";
+import type { PlacementNote } from "../../wire/host-notes.js";
 import { hostsText } from "../host-view.js";
 import type { PlacedHost, Placement } from "./placement.js";
 

@@ -1,8 +1,8 @@
 /** What placement reports to programs and operators. It adds up the hosts' announcements, which can be an election timeout old. */
 import type { MemberId, Micros } from "../../../core/types.js";
 import { memberName } from "../../member-id.js";
-import type { Backlog, PlacementNote } from "../../wire/notes.js";
-import { MAX_REASON_CHARACTERS, MAX_STUCK_GROUPS } from "../../wire/payload.js";
+import type { Backlog, PlacementNote } from "../../wire/host-notes.js";
+import { MAX_REASON_CHARACTERS, MAX_STUCK_GROUPS } from "../../wire/host-notes.js";
 import { electionTimeouts, hostsOf, isHostDown, listOf, placementOf, type Root, revisionOf } from "../host-view.js";
 import type { Announcements } from "./announcements.js";
 import type { Placement } from "./placement.js";

@@ -6,6 +6,7 @@
  * 2. While a rebuild goes on, placement starts no move of its group, or it would add the replica again before its data is deleted. No
  *    other replica of the group is rebuilt either. This hold lapses by itself, in case the calling host has stopped.
  */
+
 import { hasQuorum, isJoint, isVoter } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import { isAbsent, isCaughtUp } from "../../../core/replication/progress.js";
@@ -15,9 +16,10 @@ import type { Group } from "../../group/group.js";
 import type { WantedChange } from "../../group/membership/membership.js";
 import { submitChange } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
+import type { Exchange, Respond } from "../../process/exchange.js";
 import { asError } from "../../task.js";
-import type { RebuildQuery, RebuildResponse, RebuildStatus } from "../../wire/notes.js";
-import { MAX_REASON_CHARACTERS } from "../../wire/payload.js";
+import type { NoteOfKind, RebuildStatus } from "../../wire/host-notes.js";
+import { MAX_REASON_CHARACTERS } from "../../wire/host-notes.js";
 import { electionTimeouts, hostsText, isHostDown, listOf, ownIdOf, placementOf, type Root } from "../host-view.js";
 import type { GroupRecord } from "../lifecycle/group-files.js";
 import { type GroupPhases, onDiskIn } from "../lifecycle/group-phases.js";
@@ -27,8 +29,11 @@ import { retiringIn } from "../placement/placement.js";
 /** The hold after a removal is long enough for the deletion, so that placement can finish a rebuild that was interrupted. */
 const HOLD_TIMEOUTS = { remove: 20, addVoter: 3, addLearner: 3 };
 
+export type RebuildQuery = NoteOfKind<"rebuildQuery">;
+
 interface Parts<Machine extends StateMachine> {
   readonly root: Root;
+  readonly exchange: Exchange;
   readonly local: LocalGroups<Machine>;
   readonly phases: GroupPhases;
   /** Why a group without a node cannot be started, or its data cannot be deleted. */
@@ -56,6 +61,7 @@ export class RebuildSteps<Machine extends StateMachine = StateMachine> {
 
   constructor(parts: Parts<Machine>) {
     this.#parts = parts;
+    parts.exchange.serve("rebuildQuery", (query, respond) => this.#respond(query, respond));
   }
 
   /** Rule 2. A group must not wait for a host that is down. */
@@ -66,21 +72,18 @@ export class RebuildSteps<Machine extends StateMachine = StateMachine> {
   }
 
   /** One response if this host leads the group, and one if it has the replica. */
-  respond(query: RebuildQuery): readonly RebuildResponse[] {
+  #respond(query: RebuildQuery, respond: Respond<"rebuildQuery">): void {
     const { root, local } = this.#parts;
-    const { requestId, subject, member } = query;
+    const { subject, member } = query;
     const list = listOf(root);
     const record = list === "notStarted" ? undefined : list.get(subject);
-    if (record === undefined || local.isClosed) return [];
+    if (record === undefined || local.isClosed) return;
     const hold = this.#holdFor(query);
     const node = local.get(subject)?.node;
     const raft = node?.isUp === true ? node.running?.raft : undefined;
-    const responses: RebuildResponse[] = [];
-    const add = (party: RebuildResponse["party"], status: RebuildStatus): unknown =>
-      responses.push({ kind: "rebuildResponse", requestId, party, status });
-    if (node !== undefined && raft?.role === "leader") add("leader", this.#asLeader(node, raft, query, hold));
-    if (member === ownIdOf(root)) add("replica", this.#asReplica(record, query));
-    return responses;
+    if (node !== undefined && raft?.role === "leader")
+      respond({ party: "leader", status: this.#asLeader(node, raft, query, hold) });
+    if (member === ownIdOf(root)) respond({ party: "replica", status: this.#asReplica(record, query) });
   }
 
   /** Null if the group is held for another replica. A check holds nothing. */

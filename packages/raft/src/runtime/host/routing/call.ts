@@ -4,6 +4,7 @@
  *
  * A command has at most one attempt that may take effect, and the outcome of its error is that of this attempt.
  */
+
 import { invariant } from "../../../core/invariants.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import { RaftError, type RaftErrorCode } from "../../api/errors.js";
@@ -23,6 +24,9 @@ import {
 import { submitRead } from "../../group/requests.js";
 import type { Linked } from "../../linked-list.js";
 import { memberName } from "../../member-id.js";
+import type { AbortableCall } from "../../process/abortable-call.js";
+import { startCall } from "../../process/abortable-call.js";
+import type { Task } from "../../task.js";
 import type { Timer, Timers } from "../../timers.js";
 import type { RoutedError, RoutedReply, RoutedRequest, Seen } from "../../wire/routed-notes.js";
 import { electionTimeouts, isRemoved, listOf, ownIdOf, type Root, started } from "../host-view.js";
@@ -175,7 +179,8 @@ export class Call implements AttemptOwner, Linked<Call> {
     const { name } = this.request;
     this.#deadline?.cancel();
     this.#deadline = null;
-    const giveUp = awaitRestore(root, name, this.#expiresAt, (error) => {
+    const wait = (call: AbortableCall): Task<void> => awaitRestore(call, root, name);
+    const giveUp = startCall(root, { expiresAt: this.#expiresAt }, wait, (error) => {
       if (this.#isSettled) return;
       if (error === null) then(listOf(started(root)).find(name));
       else this.#finish(error, null);

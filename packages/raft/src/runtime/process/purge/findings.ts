@@ -5,8 +5,9 @@ import { listFolder } from "../../log/read.js";
 import { LOG_FOLDER } from "../../log/segment.js";
 import type { Disk } from "../../ports.js";
 import type { Task } from "../../task.js";
-import type { PurgeFinding } from "../../wire/notes.js";
-import { MAX_FAILURE_CHARACTERS, MAX_REPORTS } from "../../wire/payload.js";
+import type { PurgeFinding } from "../../wire/host-notes.js";
+import { MAX_REPORTS } from "../../wire/host-notes.js";
+import { MAX_FAILURE_CHARACTERS } from "../../wire/notes.js";
 import { GROUPS_FOLDER, snapshotFolderOf } from "../group-folders.js";
 
 /** Cutting a text can leave one, and it could not be encoded. */

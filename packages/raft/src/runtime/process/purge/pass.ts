@@ -12,13 +12,15 @@
  *
  * Each step is one that a member also takes for other reasons, so a crash needs no recovery of its own, and no format is new.
  */
+
 import type { Group } from "../../group/group.js";
 import type { LogPurge } from "../../log/log-purge.js";
 import { type Task, together } from "../../task.js";
+import type { AbortableCall } from "../abortable-call.js";
 import type { HostPurge, IdleData } from "../many-groups.js";
 import type { RunningGroups } from "../running-groups.js";
 import { type Findings, subjectOf } from "./findings.js";
-import { catchUp, dropSuperseded, expireResults, hasSessionResults, pause } from "./replica.js";
+import { catchUp, dropSuperseded, expireResults, hasSessionResults } from "./replica.js";
 
 /** Each of these may wake an idle group, or wait for a leader. */
 const MAX_CATCHING_UP = 128;
@@ -29,6 +31,8 @@ const SETTLE_TIMEOUTS = 20;
 
 export interface PassParts {
   readonly root: Group;
+  /** It is aborted when the member stops. */
+  readonly pass: AbortableCall;
   readonly groups: RunningGroups;
   readonly log: LogPurge;
   /** Null for a process with a single group. */
@@ -37,7 +41,7 @@ export interface PassParts {
 
 /** Returns the log's `changes` that the pass has covered. Throws if it has to give up. */
 export function* runPass(parts: PassParts, catchesUp: boolean, findings: Findings): Task<number> {
-  const { root, groups, log, host } = parts;
+  const { root, pass, groups, log, host } = parts;
   const behind = new Set<Group>();
   const prepare = function* (node: Group): Task<void> {
     if (node.running === null || node.isNonMember) return;
@@ -49,7 +53,7 @@ export function* runPass(parts: PassParts, catchesUp: boolean, findings: Finding
   const others = (): readonly Group[] => groups.all.filter((node) => node !== root);
   const prepared = new Set(others());
   yield* forEach([...prepared], prepare, MAX_CATCHING_UP);
-  if (host !== null) yield* settle(root, host);
+  if (host !== null) yield* settle(parts, host);
   const started = others().filter((node) => !prepared.has(node));
   yield* forEach(started, prepare, MAX_CATCHING_UP);
 
@@ -70,7 +74,7 @@ export function* runPass(parts: PassParts, catchesUp: boolean, findings: Finding
       findings.add("database", subject, "the state machine has its own storage, which it must erase itself");
     if (hasSessionResults(node))
       findings.add("session", subject, "an open session keeps its latest results until its next command, or until it ends");
-    const failure = yield* dropSuperseded(root, node);
+    const failure = yield* dropSuperseded(pass, node);
     if (failure === null || node.removal !== null) return;
     findings.add("replica", subject, failure);
     findings.isIncomplete = true;
@@ -80,7 +84,7 @@ export function* runPass(parts: PassParts, catchesUp: boolean, findings: Finding
   const skipped = new Set(nodes.filter(({ removal }) => removal !== null).map(({ number }) => number));
   for (const { group } of idle) skipped.delete(group);
   if (host !== null && skipped.size > 0) {
-    yield* settle(root, host);
+    yield* settle(parts, host);
     for (const { group, subject, text } of host.idleData()) if (skipped.has(group)) findings.add("replica", subject, text);
   }
   yield* log.removeThrough(sealed);
@@ -96,10 +100,10 @@ function* forEach(nodes: readonly Group[], body: (node: Group) => Task<void>, ma
 }
 
 /** Groups that begin to change later do not prolong the wait. Progress does, because a host may be opening thousands of groups. */
-function* settle(root: Group, host: HostPurge): Task<void> {
+function* settle({ root, pass }: PassParts, host: HostPurge): Task<void> {
   const changing = (): readonly IdleData[] => host.idleData().filter(({ change }) => change !== "none");
   const awaited = new Set(changing().map(({ group }) => group));
-  for (let least = Number.POSITIVE_INFINITY, deadline = 0; ; yield* pause(root)) {
+  for (let least = Number.POSITIVE_INFINITY, deadline = 0; ; yield* pass.pause()) {
     const left = changing().filter(({ group }) => awaited.has(group)).length;
     if (left < least) [least, deadline] = [left, root.clock.now() + SETTLE_TIMEOUTS * root.options.electionTimeoutMs * 1000];
     if (left === 0 || root.clock.now() >= deadline) return;

@@ -3,17 +3,19 @@
  * time: when schedule.ts says so and there may be something to remove, and whenever `purge` asks for one (purge-calls.ts). A
  * program may run for only a moment at a time, so the first check is at startup, and `close` waits briefly for a pass that is due.
  */
+
 import type { Group } from "../../group/group.js";
 import type { Disk } from "../../ports.js";
 import { asError, OneByOne, type Task } from "../../task.js";
-import type { PurgeFinding } from "../../wire/notes.js";
+import type { PurgeFinding } from "../../wire/host-notes.js";
+import { AbortableCall } from "../abortable-call.js";
 import type { Directory } from "../data-directory.js";
 import { Findings, findQuarantined } from "./findings.js";
 import { type PassParts, runPass } from "./pass.js";
 import { mayHaveSuperseded } from "./replica.js";
 import { checkIntervalMs, forRetry, isDue, readPurgedAt, wallMs, writePurgedAt } from "./schedule.js";
 
-interface Parts extends Omit<PassParts, "log"> {
+interface Parts extends Omit<PassParts, "log" | "pass"> {
   readonly root: Group;
   readonly disk: Disk;
   readonly directory: Directory;
@@ -28,6 +30,7 @@ const UNFINISHED =
 export class Purger {
   readonly #parts: Parts;
   readonly #passes = new OneByOne();
+  readonly #call: AbortableCall;
   /** Those who wait for a pass that has not begun. They share it. */
   #waiting: ((findings: readonly PurgeFinding[]) => void)[] = [];
   /** See schedule.ts. Null until a new directory has stored it. */
@@ -43,6 +46,8 @@ export class Purger {
     const { root, purgedAt } = parts;
     this.#parts = parts;
     this.#purgedAt = purgedAt;
+    this.#call = new AbortableCall(root);
+    root.whenStopped.add(() => this.#call.abort(new Error("the member has stopped")));
     if (purgedAt != null && isDue(root.options.purgePeriodMs, purgedAt, wallMs(root.clock))) this.#closing = [];
     if (purgedAt === undefined) this.#checkLater();
     else root.timers.create().nextTurnIfIdle(() => this.#checkNow(true));
@@ -128,7 +133,9 @@ export class Purger {
     const beganAt = wallMs(root.clock);
     this.#cleanAt = null;
     try {
-      const changes = yield* runPass({ ...this.#parts, log: directory.logPurge }, cause !== "scheduled", findings);
+      this.#call.check();
+      const parts = { ...this.#parts, pass: this.#call, log: directory.logPurge };
+      const changes = yield* runPass(parts, cause !== "scheduled", findings);
       if (cause === "requested") yield* findQuarantined(disk, findings);
       if (!findings.isIncomplete) {
         yield* this.#record(beganAt);

@@ -1,4 +1,5 @@
 /** The steps of a pass (pass.ts) for one running replica. */
+
 import type { Index, Micros } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
@@ -6,6 +7,8 @@ import { submitRead } from "../../group/requests.js";
 import { retryUntilKnown } from "../../group/sessions/retry-until-known.js";
 import type { StartedGroup } from "../../group/start-group.js";
 import { call, perform, type Task } from "../../task.js";
+import type { AbortableCall, Listeners } from "../abortable-call.js";
+import { notify } from "../abortable-call.js";
 
 /** In election timeouts. */
 const LEADER_TIMEOUTS = 5;
@@ -48,11 +51,8 @@ export function* expireResults(node: Group): Task<void> {
   yield* perform((done) => retryUntilKnown(node, { kind: "keepAlive", session: NO_SESSION }, timeoutMs, () => done(null)));
 }
 
-/**
- * Replaces the replica's snapshots and applied entries by its current state. Returns null, or why it could not. `root` has the timers,
- * because those of `node` end when it stops.
- */
-export function* dropSuperseded(root: Group, node: Group): Task<string | null> {
+/** Replaces the replica's snapshots and applied entries by its current state. Returns null, or why it could not. */
+export function* dropSuperseded(pass: AbortableCall, node: Group): Task<string | null> {
   const { running, clock, options } = node;
   if (running === null) return STOPPED;
   const { raft, snapshots } = running;
@@ -67,25 +67,30 @@ export function* dropSuperseded(root: Group, node: Group): Task<string | null> {
     if (steps === MAX_STEPS) return "a new snapshot could not be written. See the member's warnings, and purge again";
     if (clock.now() > deadline)
       return "the replica is being repaired, migrated, backed up or copied to another member. Purge again when that has finished";
-    yield* awaitFollowers(root, running, position.index);
+    yield* awaitFollowers(pass, node, running, position.index);
     if (snapshots.isStopped) return STOPPED;
-    const outcome = yield* step(root, running, (done) => snapshots.compaction.purge(position, done));
+    const outcome = yield* step(pass, running, (done) => snapshots.compaction.purge(position, done));
     if (outcome !== "blocked") steps += 1;
     if (outcome !== "blocked" || snapshots.isWriting()) deadline = clock.now() + patience;
-    if (outcome !== "advanced") yield* pause(root);
+    if (outcome !== "advanced") yield* pass.pause();
   }
   return null;
 }
 
 /** A follower that lacks a dropped entry needs the whole state, so the leader waits for as long as its followers gain on `index`. */
-function* awaitFollowers(root: Group, { snapshots }: StartedGroup<StateMachine>, index: Index): Task<void> {
+function* awaitFollowers(
+  pass: AbortableCall,
+  { clock, options }: Group,
+  { snapshots }: StartedGroup<StateMachine>,
+  index: Index,
+): Task<void> {
   let least = Number.POSITIVE_INFINITY;
   let deadline: Micros = 0;
   while (!snapshots.isStopped) {
     const lacking = snapshots.compaction.followersLack(index);
-    if (lacking < least) [least, deadline] = [lacking, root.clock.now() + root.options.electionTimeoutMs * 1000];
-    if (lacking === 0 || root.clock.now() > deadline) return;
-    yield* pause(root);
+    if (lacking < least) [least, deadline] = [lacking, clock.now() + options.electionTimeoutMs * 1000];
+    if (lacking === 0 || clock.now() > deadline) return;
+    yield* pass.pause();
   }
 }
 
@@ -99,28 +104,19 @@ function* hasSpace({ runner, snapshots }: StartedGroup<StateMachine>): Task<bool
 type Outcome = "advanced" | "blocked" | "failed";
 
 /** The work of a replica that stops never calls back. */
-function step(
-  root: Group,
+function* step(
+  pass: AbortableCall,
   { snapshots }: StartedGroup<StateMachine>,
   start: (done: (outcome: Outcome) => void) => void,
 ): Task<Outcome> {
-  return call((resume) => {
-    const timer = root.timers.create();
-    let isOver = false;
-    const end = (outcome: Outcome): void => {
-      if (isOver) return;
-      isOver = true;
-      // The replica's own callbacks must finish before it gets more work.
-      timer.start(0, () => resume(null, outcome));
-    };
-    const watch = (): void =>
-      snapshots.isStopped ? end("blocked") : timer.start(root.options.heartbeatIntervalMs * 1000, watch);
-    watch();
-    start(end);
+  let outcome = null as Outcome | null;
+  const ended: Listeners = new Set();
+  start((result) => {
+    outcome ??= result;
+    notify(ended);
   });
-}
-
-/** Never returns once `root` has stopped. */
-export function pause({ timers, options }: Group): Task<void> {
-  return perform((done) => timers.after(options.heartbeatIntervalMs * 1000, () => done(null)));
+  while (outcome === null && !snapshots.isStopped) yield* pass.pause({ endsEarly: ended });
+  // The replica's own callbacks must finish before it gets more work.
+  yield* pass.pause({ duration: 0 });
+  return outcome ?? "blocked";
 }

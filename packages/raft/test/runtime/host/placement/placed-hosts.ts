@@ -78,7 +78,9 @@ export class PlacedHosts extends Fleet {
   /** Starts a retirement. Its `outcome` is undefined while the call is pending, and null after a success. */
   startRetiring(name: string, via = "a", timeoutMs?: number) {
     const call: { outcome?: Error | null } = {};
-    this.at(via).host.placer.retire(name, { timeoutMs, onProgress: null }, (error) => Object.assign(call, { outcome: error }));
+    this.at(via).host.retireCalls.retire(name, { timeoutMs, onProgress: null }, (error) =>
+      Object.assign(call, { outcome: error }),
+    );
     return call;
   }
 

@@ -125,7 +125,7 @@ test("a target that is down only briefly causes no advice", () => {
   const world = new PlacedHosts("abcd").populate(8);
   world.kill("c");
   const reports: RetirementProgress[] = [];
-  world.at("a").host.placer.retire("d", { timeoutMs: undefined, onProgress: (each) => reports.push(each) }, () => undefined);
+  world.at("a").host.retireCalls.retire("d", { timeoutMs: undefined, onProgress: (each) => reports.push(each) }, () => undefined);
   world.run(7000);
   world.start("c");
   world.until("d is gone", () => hostNames(world) === "abc", 120_000);
@@ -192,7 +192,7 @@ test("it is too late to withdraw a retirement once the host is being removed", (
   const world = new PlacedHosts("abcd");
   const leader = world.at("a").host.root.leader()?.name ?? "";
   const [retiring = ""] = ["a", "b", "c", "d"].filter((name) => name !== leader);
-  const { root, placer, surveys } = world.at(leader).host;
+  const { root, retireCalls, surveys } = world.at(leader).host;
   // A change that cannot finish begins during the last check, and holds up the removal.
   const run = surveys.run.bind(surveys);
   surveys.run = (request) => {
@@ -201,7 +201,7 @@ test("it is too late to withdraw a retirement once the host is being removed", (
     run(request);
   };
   expect(() => world.retire(retiring, leader, 15_000)).toThrow("cannot be removed yet: another membership change is in progress");
-  expect(() => world.result((done) => placer.cancelRetirement(retiring, undefined, done))).toThrow("it is too late");
+  expect(() => world.result((done) => retireCalls.cancel(retiring, undefined, done))).toThrow("it is too late");
   world.result((done) => submitChange(root, { kind: "cancel" }, CHANGE, done));
   world.retire(retiring, leader);
 });
@@ -302,7 +302,7 @@ test("a leader takes no step on a read of the list from an earlier term", () => 
   root.received = (...message) => void held.push(message);
   world.run(250);
   const early = held.splice(0);
-  world.result((done) => world.at(via).host.placer.cancelRetirement(retiring, undefined, done));
+  world.result((done) => world.at(via).host.retireCalls.cancel(retiring, undefined, done));
   world.transfer(leader, "g0", other);
   world.transfer(other, "g0", leader);
   const before = world.leaderOf("g0")?.running?.raft.configurationIndex;
@@ -316,19 +316,19 @@ test("a pending addition holds up a retirement, which names it, and can still be
   const add = [{ name: "typo", address: "typo:7000" }];
   submitChange(world.at("a").host.root, { kind: "members", add }, CHANGE, () => undefined);
   expect(() => world.retire("d", "a", 30_000)).toThrow("the addition of typo is still in progress");
-  world.result((done) => world.at("a").host.placer.cancelRetirement("d", undefined, done));
+  world.result((done) => world.at("a").host.retireCalls.cancel("d", undefined, done));
   expect(world.status().hosts.filter(({ retiring }) => retiring)).toEqual([]);
 });
 
 test("a cancellation also cancels a mark that is still being committed", () => {
   const world = new PlacedHosts("abcd").populate(2);
-  const { root, placer } = world.at("a").host;
+  const { root, retireCalls } = world.at("a").host;
   const leader = world.at(root.leader()?.name ?? "").host.root;
   const before = leader.running?.raft.lastLogIndex ?? 0;
-  const giveUp = placer.retire("d", { timeoutMs: undefined, onProgress: null }, () => undefined);
+  const giveUp = retireCalls.retire("d", { timeoutMs: undefined, onProgress: null }, () => undefined);
   world.until("the leader has the mark", () => (leader.running?.raft.lastLogIndex ?? 0) > before);
   giveUp?.("aborted");
-  world.result((done) => placer.cancelRetirement("d", undefined, done));
+  world.result((done) => retireCalls.cancel("d", undefined, done));
   world.run(20_000);
   expect([isMarked(world), hostNames(world)]).toEqual([false, "abcd"]);
 });
