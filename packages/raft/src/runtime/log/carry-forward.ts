@@ -7,9 +7,9 @@ import type { Clock, Disk } from "../ports.js";
 import { asError, perform, runTask, type Task } from "../task.js";
 import type { GroupWrite } from "./batch.js";
 import type { Segment } from "./full-segments.js";
-import { recordedBounds } from "./joint-segments.js";
 import { readBack } from "./read-back.js";
 import type { GroupBounds } from "./segment.js";
+import { recordedBounds } from "./write-segments.js";
 
 export interface CarriedGroup extends GroupBounds {
   /** The size of the log when this group's entries last failed to be read back. */

@@ -8,9 +8,8 @@ import { EMPTY_BYTES, type LogItem, type LogPosition, NO_POSITION } from "../../
 import type { Disk } from "../ports.js";
 import { perform, type Task } from "../task.js";
 import type { GroupWrite } from "./batch.js";
+import { nameSegments, readLogFolder, type SegmentFile } from "./commit-file.js";
 import type { RecoveredGroup } from "./group-log.js";
-import { nameSegments, readLogFolder, type SegmentFile } from "./joint-commit.js";
-import type { LogEnd } from "./joint-segments.js";
 import type { SegmentToRead } from "./log-reader.js";
 import { readWhole } from "./read.js";
 import {
@@ -25,6 +24,7 @@ import {
 import { EMPTY_BOUNDS, type GroupBounds, LOG_FOLDER, segmentPath } from "./segment.js";
 import { newestRun, readHead } from "./segment-files.js";
 import { type LogOptions, WriteAheadLog } from "./write-ahead-log.js";
+import type { LogEnd } from "./write-segments.js";
 
 export interface OpenOptions extends LogOptions {
   /** Called for each group that has lost entries, before `snapshotOf` and `accept`. */

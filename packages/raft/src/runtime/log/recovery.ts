@@ -15,12 +15,12 @@ import { isFromScratch, type ReadBatch } from "./batch.js";
 import { addRuns, type EntryRuns } from "./entry-runs.js";
 import type { Segment } from "./full-segments.js";
 import type { RecoveredGroup } from "./group-log.js";
-import type { LogEnd } from "./joint-segments.js";
 import { type Damaged, LogReader, type SegmentToRead } from "./log-reader.js";
 import { foreignOwner, type Owner } from "./owner-block.js";
 import { PayloadArena } from "./record.js";
 import { REMEDY } from "./remedy.js";
 import { EMPTY_BOUNDS, type GroupBounds, type SegmentHeader, segmentPath } from "./segment.js";
+import type { LogEnd } from "./write-segments.js";
 
 /** The log is too corrupt to use. The message gives the location, the problem and the remedy. */
 export class LogDamage extends Error {

@@ -1,7 +1,7 @@
 /** Lists and reads the segment files of a log, and determines which are part of it. Changes nothing. */
 import type { Disk } from "../ports.js";
 import type { Task } from "../task.js";
-import type { SegmentFile } from "./joint-commit.js";
+import type { SegmentFile } from "./commit-file.js";
 import type { SegmentToRead } from "./log-reader.js";
 import { readExactly, sizeOf, withFile } from "./read.js";
 import { decodeSegmentHeader, MAX_HEADER_BYTES } from "./segment.js";

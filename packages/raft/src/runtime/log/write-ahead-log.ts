@@ -16,6 +16,14 @@ import { type CarriedGroup, CarryForward } from "./carry-forward.js";
 import { addRuns } from "./entry-runs.js";
 import { FullSegments, type Segment } from "./full-segments.js";
 import type { GroupLog, GroupLogHandler, RecoveredGroup } from "./group-log.js";
+import { LogPurge } from "./log-purge.js";
+import type { Owner } from "./owner-block.js";
+import { readBack } from "./read-back.js";
+import { aligned, SECTOR_BYTES } from "./record.js";
+import { recoveredFrom } from "./recovery.js";
+import { renameDurably } from "./replace-file.js";
+import { EMPTY_BOUNDS, type GroupBounds, LOG_FOLDER } from "./segment.js";
+import { SPARE_PATH, SpareSegment } from "./spare-segment.js";
 import {
   type ActiveSegment,
   boundsAfter,
@@ -26,15 +34,7 @@ import {
   type WrittenSegment,
   writeMultiSegment,
   writeSegment,
-} from "./joint-segments.js";
-import { LogPurge } from "./log-purge.js";
-import type { Owner } from "./owner-block.js";
-import { readBack } from "./read-back.js";
-import { aligned, SECTOR_BYTES } from "./record.js";
-import { recoveredFrom } from "./recovery.js";
-import { renameDurably } from "./replace-file.js";
-import { EMPTY_BOUNDS, type GroupBounds, LOG_FOLDER } from "./segment.js";
-import { SPARE_PATH, SpareSegment } from "./spare-segment.js";
+} from "./write-segments.js";
 
 /** A batch is closed at this size; a single write of a group may make it larger. */
 const MAX_BATCH_BYTES = 8 * 1024 * 1024;

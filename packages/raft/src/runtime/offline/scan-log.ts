@@ -1,8 +1,8 @@
 /** Scans a log segment by segment, and reports its contents and all damage. Read-only. */
 import type { Index, LogItem } from "../../core/types.js";
+import { readLogFolder } from "../log/commit-file.js";
 import type { Finding } from "../log/finding.js";
 import { GROUP } from "../log/group-log.js";
-import { readLogFolder } from "../log/joint-commit.js";
 import { LogReader } from "../log/log-reader.js";
 import { foreignOwner, type Owner } from "../log/owner-block.js";
 import { readWhole } from "../log/read.js";

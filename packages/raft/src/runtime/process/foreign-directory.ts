@@ -2,7 +2,7 @@
 import type { HardState } from "../../core/types.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { ON_DISK_MARKER } from "../group/snapshots/snapshot-store.js";
-import { readLogFolder } from "../log/joint-commit.js";
+import { readLogFolder } from "../log/commit-file.js";
 import { LogReader } from "../log/log-reader.js";
 import { listFolder, readWhole } from "../log/read.js";
 import { readHead } from "../log/segment-files.js";

@@ -62,8 +62,8 @@ describe("after a crash at any disk operation, whichever unsynced data survives,
       expect(report.secondCrashes).toBeGreaterThan(20);
       const removals = log.recording.effects.filter((effect) => effect.kind === "remove" && effect.path.endsWith(".segment"));
       expect(removals.length).toBeGreaterThan(5);
-      const joint = log.recording.effects.filter((effect) => effect.kind === "rename" && effect.from.endsWith(".segment.tmp"));
-      expect(joint.length).toBeGreaterThan(5);
+      const renames = log.recording.effects.filter((effect) => effect.kind === "rename" && effect.from.endsWith(".segment.tmp"));
+      expect(renames.length).toBeGreaterThan(5);
     });
   });
 

@@ -181,7 +181,7 @@ export const CONSENSUS: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/log/joint-segments.ts", "runtime/log/log-joint", [
+  ...bugsIn("packages/raft/src/runtime/log/write-segments.ts", "runtime/log/log-multi-segment", [
     {
       id: "WL20",
       title: "a segment header records the term without the vote",

@@ -73,7 +73,7 @@ export const DURABILITY: readonly Mutant[] = [
       yield* perform((done) => this.#disk.rename(SPARE_PATH, path, done));`,
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/log/joint-segments.ts", "sim/seeds", [
+  ...bugsIn("packages/raft/src/runtime/log/write-segments.ts", "sim/seeds", [
     {
       id: "WL07",
       title: "a new segment is renamed into place before its content is synced",
@@ -87,10 +87,10 @@ export const DURABILITY: readonly Mutant[] = [
       find: `    yield* commitSegments(disk);
     yield* nameSegments(`,
       replace: "    yield* nameSegments(",
-      caughtBy: { file: "runtime/log/log-joint" },
+      caughtBy: { file: "runtime/log/log-multi-segment" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/log/joint-commit.ts", "runtime/log/log-joint", [
+  ...bugsIn("packages/raft/src/runtime/log/commit-file.ts", "runtime/log/log-multi-segment", [
     {
       id: "WL34",
       title: "the commit file can become durable before the directory entries of the segments that it lists",

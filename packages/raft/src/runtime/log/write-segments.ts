@@ -1,13 +1,13 @@
 /**
- * Writes new segments. A change that does not fit in one segment spans several, which are committed atomically (joint-commit.ts).
+ * Writes new segments. A change that does not fit in one segment spans several, which are committed atomically (commit-file.ts).
  */
 import type { Index, LogItem } from "../../core/types.js";
 import { type Disk, DiskError, type DiskFile } from "../ports.js";
 import { asError, perform, type Task } from "../task.js";
 import { batchBytes, encodeBatch, type GroupWrite, isFromScratch } from "./batch.js";
+import { commitSegments, nameSegments, pendingPath, prepareCommit } from "./commit-file.js";
 import { addRuns, type EntryRuns } from "./entry-runs.js";
 import type { Segment } from "./full-segments.js";
-import { commitSegments, nameSegments, pendingPath, prepareCommit } from "./joint-commit.js";
 import type { Owner } from "./owner-block.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
 import { createEmpty } from "./replace-file.js";
@@ -21,7 +21,7 @@ export interface LogEnd {
   readonly groups: ReadonlyMap<number, GroupBounds>;
 }
 
-export interface JointLog {
+export interface SegmentOptions {
   readonly disk: Disk;
   readonly owner: Owner;
   readonly segmentBytes: number;
@@ -148,7 +148,7 @@ export function* writeSegment(
  * must not be retried, because only a restart can tell whether the commit took effect.
  */
 export function* writeMultiSegment(
-  { disk, owner, segmentBytes }: JointLog,
+  { disk, owner, segmentBytes }: SegmentOptions,
   from: LogEnd,
   batches: readonly (readonly GroupWrite[])[],
 ): Task<readonly WrittenSegment[]> {
