@@ -2,7 +2,7 @@
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { Index } from "../../core/types.js";
 import type { GroupLog, GroupLogHandler, RecoveredGroup } from "../log/group-log.js";
-import type { LogCounters } from "../log/write-ahead-log.js";
+import type { LogCounters } from "../log/log-writer.js";
 import type { FounderRecord, Tombstone } from "../wire/notes.js";
 import type { Checkpoint, CheckpointOwner } from "./machine/durable-machine.js";
 import type { EarlyRestore } from "./snapshots/snapshot-file.js";

@@ -72,7 +72,7 @@ export class FullSegments {
   }
 
   /** Removes segments oldest first, and stops at the first one that is needed, so that the remaining log has no gap. */
-  purge(isClosing: () => boolean, done: () => void): void {
+  removeObsolete(isClosing: () => boolean, done: () => void): void {
     if (this.isBusy) return;
     this.isBusy = true;
     runTask(

@@ -10,6 +10,7 @@ import { perform, type Task } from "../task.js";
 import type { GroupWrite } from "./batch.js";
 import { nameSegments, readLogFolder, type SegmentFile } from "./commit-file.js";
 import type { RecoveredGroup } from "./group-log.js";
+import type { LogOptions } from "./log-options.js";
 import type { SegmentToRead } from "./log-reader.js";
 import { readWhole } from "./read.js";
 import {
@@ -23,7 +24,7 @@ import {
 } from "./recovery.js";
 import { EMPTY_BOUNDS, type GroupBounds, LOG_FOLDER, segmentPath } from "./segment.js";
 import { newestRun, readHead } from "./segment-files.js";
-import { type LogOptions, WriteAheadLog } from "./write-ahead-log.js";
+import { WriteAheadLog } from "./write-ahead-log.js";
 import type { LogEnd } from "./write-segments.js";
 
 export interface OpenOptions extends LogOptions {

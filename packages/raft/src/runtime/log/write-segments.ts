@@ -2,12 +2,13 @@
  * Writes new segments. A change that does not fit in one segment spans several, which are committed atomically (commit-file.ts).
  */
 import type { Index, LogItem } from "../../core/types.js";
-import { type Disk, DiskError, type DiskFile } from "../ports.js";
+import { DiskError, type DiskFile } from "../ports.js";
 import { asError, perform, type Task } from "../task.js";
 import { batchBytes, encodeBatch, type GroupWrite, isFromScratch } from "./batch.js";
 import { commitSegments, nameSegments, pendingPath, prepareCommit } from "./commit-file.js";
 import { addRuns, type EntryRuns } from "./entry-runs.js";
 import type { Segment } from "./full-segments.js";
+import type { LogOptions } from "./log-options.js";
 import type { Owner } from "./owner-block.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
 import { createEmpty } from "./replace-file.js";
@@ -19,12 +20,6 @@ export interface LogEnd {
   readonly sequence: number;
   readonly checksum: number;
   readonly groups: ReadonlyMap<number, GroupBounds>;
-}
-
-export interface SegmentOptions {
-  readonly disk: Disk;
-  readonly owner: Owner;
-  readonly segmentBytes: number;
 }
 
 export interface ActiveSegment extends Segment {
@@ -148,7 +143,7 @@ export function* writeSegment(
  * must not be retried, because only a restart can tell whether the commit took effect.
  */
 export function* writeMultiSegment(
-  { disk, owner, segmentBytes }: SegmentOptions,
+  { disk, owner, segmentBytes }: LogOptions,
   from: LogEnd,
   batches: readonly (readonly GroupWrite[])[],
 ): Task<readonly WrittenSegment[]> {

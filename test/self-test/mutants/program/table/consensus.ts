@@ -197,7 +197,7 @@ export const CONSENSUS: readonly Mutant[] = [
       replace: "const newest = new Map([...writes].reverse().map(({ group, batch }) => [group, batch.hardState]));",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "runtime/log/log-groups", [
+  ...bugsIn("packages/raft/src/runtime/log/log-closer.ts", "runtime/log/log-groups", [
     {
       id: "WB17",
       title: "the final commit index is stored without the vote",

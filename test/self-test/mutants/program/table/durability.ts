@@ -3,7 +3,7 @@ import { bugsIn, type Mutant } from "../mutant.js";
 
 export const DURABILITY: readonly Mutant[] = [
   // A write is acknowledged only after a successful sync, and a failed sync is final.
-  ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "runtime/log/disk-faults-log", [
+  ...bugsIn("packages/raft/src/runtime/log/log-writer.ts", "runtime/log/disk-faults-log", [
     {
       id: "WL01",
       title: "a batch is reported as durable without a sync",
@@ -64,13 +64,13 @@ export const DURABILITY: readonly Mutant[] = [
   ]),
 
   // Whole or not at all: a file is used only after its content and its directory are synced.
-  ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "sim/seeds", [
+  ...bugsIn("packages/raft/src/runtime/log/segment-chain.ts", "sim/seeds", [
     {
       id: "WL06",
       title: "the directory is not synced after a new segment is renamed",
-      find: "      yield* renameDurably(this.#disk, SPARE_PATH, written.segment.path);",
+      find: "      yield* renameDurably(disk, SPARE_PATH, written.segment.path);",
       replace: `      const { path } = written.segment;
-      yield* perform((done) => this.#disk.rename(SPARE_PATH, path, done));`,
+      yield* perform((done) => disk.rename(SPARE_PATH, path, done));`,
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/log/write-segments.ts", "sim/seeds", [
@@ -306,20 +306,22 @@ export const DURABILITY: readonly Mutant[] = [
       replace: "  if (reached.index > 0) return null;",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "runtime/log/log-groups", [
+  ...bugsIn("packages/raft/src/runtime/log/group-table.ts", "runtime/log/log-groups", [
     {
       id: "WL21",
       title: "segments are deleted before the new log start that makes them obsolete is recorded",
       find: "(segment.highest.get(group) ?? 0) > state.recordedStart &&",
       replace: "(segment.highest.get(group) ?? 0) > state.last.index &&",
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/log-writer.ts", "runtime/log/log-groups", [
     {
       id: "GR16",
       title: "old segments are deleted before the rewritten log that replaces them is durable",
       find: "    for (const { group, batch } of taken) this.#updateBounds(group, batch, active.highest);",
       replace: `    for (const { group, batch } of taken) {
       this.#updateBounds(group, batch, active.highest);
-      if (batch.logStart?.keepSuffix === false) this.#group(group).beginsIn = active.id;
+      if (batch.logStart?.keepSuffix === false) this.#groups.ensure(group).beginsIn = active.id;
     }`,
     },
   ]),

@@ -301,7 +301,7 @@ export const SECURITY: readonly Mutant[] = [
       {
         id: "PU05",
         title: "superseded entries escape into a segment after the seal",
-        find: "log.rewrittenIn() > sealed ? yield* log.endSegment() : sealed",
+        find: "groups.rewrittenIn > sealed ? yield* this.#endSegment() : sealed",
         replace: "sealed",
       },
     ],
