@@ -37,7 +37,7 @@ export function isFromScratch({ position, keepSuffix }: NonNullable<PersistBatch
 }
 
 /** A batch's position in the sequence of records. */
-export interface BatchSlot {
+interface BatchSlot {
   readonly segment: number;
   readonly sequence: number;
   /** Everything up to this sequence was synced before the batch was written. */
@@ -77,7 +77,7 @@ const START_BYTES = 8 + 4 + 4;
 const NAME_BYTES = 21;
 /** The last byte of a batch. It is nonzero, so a batch that ends in zeros was never completely written (recovery.ts). */
 const END = 0x7f;
-export const MAX_VOTED_FOR_BYTES = 128;
+const MAX_VOTED_FOR_BYTES = 128;
 /**
  * The highest bit of the commit index marks lost entries. Versions that do not know this flag refuse to open the directory, as
  * they must.
@@ -113,7 +113,7 @@ export function readHardState(reader: ByteReader): HardState {
   return recovering ? { ...state, recovering } : state;
 }
 
-export function readHardStates(reader: ByteReader): ReadonlyMap<number, HardState> {
+function readHardStates(reader: ByteReader): ReadonlyMap<number, HardState> {
   const count = reader.u16();
   const states = new Map<number, HardState>();
   for (let index = 0; index < count; index += 1) states.set(reader.u32(), readHardState(reader));

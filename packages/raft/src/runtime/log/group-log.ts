@@ -27,8 +27,8 @@ export interface RecoveringLog {
 
 /** The durable log of one group. */
 export interface GroupLog {
-  /** Queues a batch, and reports it through `onDurable`. `mayBlock` is ignored. */
-  append(batch: PersistBatch, mayBlock?: boolean): void;
+  /** Queues a batch, and reports it through `onDurable`. */
+  append(batch: PersistBatch): void;
   /** Marks the entries up to `position` as covered by a durable snapshot. Segments that become obsolete are removed later. */
   release(position: LogPosition): void;
   /** Starts a small segment now, so that released entries and preallocated space leave the disk without further writes. */
