@@ -87,7 +87,7 @@ const CLIENT_PARTS: readonly Part[] = [
     layer,
     files: new RegExp(`^${part}/`),
   })),
-  { part: "the facade", layer: 6, files: /^(store|connect|index)\.ts$/ },
+  { part: "the facade", layer: 6, files: /^(store|lifecycle|connect|index)\.ts$/ },
 ];
 
 const MACHINE_PARTS: readonly Part[] = [

@@ -1,14 +1,13 @@
-/** The public interface of an embedded or remote store. */
+/** The public interface of an embedded or remote store. Its methods check their arguments, and leave the work to the folders beside it. */
 
 import { asNumber, interruptible } from "@quorate/raft/internal";
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
 import { checkFunction, checkTarget, invalidArgument } from "./basics/arguments.js";
 import { CODEC, type Method, readCallOptions } from "./basics/call-options.js";
 import { type Codec, isPending } from "./basics/codec.js";
-import { invalid, type StoreError } from "./basics/errors.js";
-import { type Log, PROCESS_LOG } from "./basics/log.js";
+import { invalid } from "./basics/errors.js";
 import { link } from "./basics/signals.js";
-import { Calls, type RequestOptions } from "./calls/calls.js";
+import type { Calls, RequestOptions } from "./calls/calls.js";
 import { named } from "./calls/tracing.js";
 import { listLocks } from "./coordination/inspect.js";
 import { type Leadership, type LeadOptions, lead } from "./coordination/lead.js";
@@ -18,7 +17,7 @@ import { acquireLock, tryLock } from "./coordination/lock-queue.js";
 import { type OnceOptions, once } from "./coordination/once.js";
 import { acquirePermit } from "./coordination/semaphore.js";
 import { type UnlockOptions, unlock } from "./coordination/unlock.js";
-import { Counters, type IncrementOptions } from "./data/counter.js";
+import type { IncrementOptions } from "./data/counter.js";
 import {
   type Entry,
   type ListOptions,
@@ -40,7 +39,6 @@ import { type Mirror, MirrorMap, type MirrorOptions } from "./data/mirror.js";
 import { type Transaction, transact } from "./data/transaction.js";
 import { type Change, type WatchOptions, watchChanges } from "./data/watch/changes.js";
 import { type BackfillJobOptions, backfillJob } from "./jobs/backfill.js";
-import { createJobContext, type JobContext } from "./jobs/context.js";
 import type { JobRun } from "./jobs/job.js";
 import { type JobMetricsOptions, jobMetrics } from "./jobs/metrics.js";
 import { setPaused } from "./jobs/pause.js";
@@ -48,36 +46,13 @@ import { removeJob } from "./jobs/remove.js";
 import { type RunJobOptions, runJob } from "./jobs/request.js";
 import { type ScheduledJob, type ScheduleOptions, schedule } from "./jobs/schedule.js";
 import { type JobAttempt, type JobStatus, type JobsOptions, listJobs, listRuns } from "./jobs/status.js";
+import { closeShared, openShared, type Shared, type StoreSettings } from "./lifecycle.js";
 import type { Channel } from "./transport/channel.js";
 
 /** Options of `store.put`. */
 export interface WriteOptions extends RequestOptions, LifetimeOptions, LockKeyOptions {}
 
 type Work<Held, Result> = (held: Held) => Result | Promise<Result>;
-
-/** What the store needs to know about a cluster member that was opened for it. */
-interface EmbeddedMember {
-  readonly failed: Promise<Error>;
-  /** Resolves with the error if the member fails before it is first ready, and otherwise with null. */
-  readonly startFailure?: Promise<StoreError | null>;
-  /** Called when the store starts to close. The member must keep serving until `close`. */
-  drain(): void;
-  close(): Promise<void>;
-}
-
-interface StoreSettings {
-  readonly log?: Log;
-  readonly drainTimeoutMs?: number | undefined;
-  readonly member?: EmbeddedMember;
-  readonly replacesByName?: boolean;
-}
-
-/** Shared by all views of a store. */
-interface Shared extends JobContext {
-  readonly counters: Counters;
-  readonly member: EmbeddedMember | undefined;
-  closed: Promise<void> | null;
-}
 
 /** A key-value store with watches, leases, locks and leader election. Create one with `openStore` or `connect`. */
 export class Store<Value = string, Input = Value> implements AsyncDisposable {
@@ -93,20 +68,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   static over<Value, Input = Value>(
     channel: Channel,
     codec: Codec<Value, Input>,
-    { log = PROCESS_LOG, drainTimeoutMs, member, replacesByName }: StoreSettings = {},
+    settings: StoreSettings = {},
   ): Store<Value, Input> {
-    const calls = new Calls(channel, log, drainTimeoutMs);
-    const jobs = createJobContext(calls, replacesByName);
-    const context = { ...jobs, counters: new Counters(calls, jobs.expiring) };
-    // The holders must not work on until their TTL has passed. If the directory was deleted, a new cluster may already be using it.
-    void member?.failed.then(({ message }) => {
-      calls.hasMemberFailed = true;
-      context.leases.abandon(`the lease is lost, because the member failed: ${message}`);
-    });
-    void member?.startFailure?.then((error) => {
-      calls.startFailure = error;
-    });
-    return new Store({ ...context, member, closed: null }, codec);
+    return new Store(openShared(channel, settings), codec);
   }
 
   /**
@@ -772,12 +736,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * A function that runs under a lock may call `close`, but must not await it, because it would wait for itself.
    */
   close(): Promise<void> {
-    const shared = this.#shared;
-    // The promise is stored first, because an abort listener may call `close` again.
-    shared.closed ??= Promise.resolve().then(() => closeAll(shared));
-    shared.member?.drain();
-    shared.calls.drain.begin();
-    return shared.closed;
+    return closeShared(this.#shared);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -797,13 +756,4 @@ function inEitherOrder<Held, Result>(
   if (typeof options === "function" || isPending(options))
     throw invalidArgument(method, "options", options, "pass one function, without calling it, and an object of options");
   return { work: work as Work<Held, Result> | undefined, options: options ?? {} };
-}
-
-async function closeAll({ calls, leases, member }: Shared): Promise<void> {
-  await calls.drain.finish(calls.clock);
-  calls.beginToClose();
-  leases.lose();
-  await leases.releaseAll();
-  await calls.close();
-  await member?.close();
 }

@@ -35,7 +35,7 @@ export const COORDINATION: readonly Mutant[] = [
       replace: "work.run(() => void body(lock) as Result);",
     },
   ]),
-  ...bugsIn("packages/quorate/src/client/store.ts", "client/drain", [
+  ...bugsIn("packages/quorate/src/client/lifecycle.ts", "client/drain", [
     {
       id: "CD01",
       title: "leases are given up before the work has stopped",
