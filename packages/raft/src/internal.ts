@@ -80,6 +80,7 @@ export {
   readOptions,
   SIGNAL,
   STRING,
+  SWITCH,
   wholeFrom,
   withMethods,
 } from "./runtime/api/option-rules.js";

@@ -1,5 +1,15 @@
 /** The types that an option can have. A type parses the text of a flag, and validates the value that a program passes. */
-import { checkOptionNames, invalidOption, invalidValue, parseAddress, shown } from "@quorate/raft/internal";
+import {
+  checkOptionNames,
+  invalidOption,
+  invalidValue,
+  type OptionRule,
+  parseAddress,
+  readOption,
+  SWITCH,
+  shown,
+  wholeFrom,
+} from "@quorate/raft/internal";
 import { splitPeerUrl } from "../../api/cluster/peer-url.js";
 import { parseDuration } from "./duration.js";
 
@@ -40,8 +50,7 @@ interface CheckedType<Value> extends OptionType<Value> {
 /** A type with one rule for both the flag and the option. `convert` prepares the flag's text for that rule. */
 function checked<Value>(
   placeholder: string,
-  values: string,
-  accepts: (value: unknown) => boolean,
+  { values, accepts }: OptionRule,
   convert = (text: string): unknown => text,
 ): CheckedType<Value> {
   const check = (option: string, value: unknown, given = value): void => {
@@ -56,23 +65,17 @@ function checked<Value>(
 
 /** A program may compute the value, such as a third of the machine's memory, so only a flag must be a whole number. */
 export function amount(type: OptionType<number>): OptionType<number> {
-  return { ...type, check: checked("n", "a number", (value) => typeof value === "number" && !Number.isNaN(value)).check };
+  const rule: OptionRule = { values: "a number", accepts: (value) => typeof value === "number" && !Number.isNaN(value) };
+  return { ...type, check: checked("n", rule).check };
 }
 
 export const boolean: OptionType<boolean> = {
-  values: "true or false",
-  check(option, value) {
-    if (typeof value !== "boolean") throw invalidValue(option, value, "it must be true or false");
-  },
+  values: SWITCH.values,
+  check: (option, value) => void readOption(option, SWITCH, value),
 };
 
-export function integer(min = 0, max = Number.MAX_SAFE_INTEGER): CheckedType<number> {
-  return checked(
-    "n",
-    `a whole number ${max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`}`,
-    (value) => typeof value === "number" && Number.isSafeInteger(value) && value >= min && value <= max,
-    (text) => (/^\d{1,16}$/.test(text) ? Number(text) : null),
-  );
+export function integer(min = 0, max?: number): CheckedType<number> {
+  return checked("n", wholeFrom(min, max), (text) => (/^\d{1,16}$/.test(text) ? Number(text) : null));
 }
 
 /** Milliseconds in a program, and a duration such as 5s on the command line. `range` says what `parsed` accepts. */
@@ -87,12 +90,12 @@ export function duration(type: OptionType<number>, range: string, parsed: (ms: n
 }
 
 export function choice<const Value extends string>(...choices: readonly Value[]): OptionType<Value> {
-  return checked("name", choices.map(shown).join(" or "), (value) => choices.includes(value as Value));
+  return checked("name", { values: choices.map(shown).join(" or "), accepts: (value) => choices.includes(value as Value) });
 }
 
 export function shortText(maxBytes: number): CheckedType<string> {
-  const fits = (value: unknown): boolean => typeof value === "string" && value !== "" && Buffer.byteLength(value) <= maxBytes;
-  return checked("text", `a string of 1 to ${maxBytes} bytes`, fits);
+  const accepts = (value: unknown): boolean => typeof value === "string" && value !== "" && Buffer.byteLength(value) <= maxBytes;
+  return checked("text", { values: `a string of 1 to ${maxBytes} bytes`, accepts });
 }
 
 /** Any text. The code that uses the option validates it. */

@@ -4,10 +4,10 @@ import {
   checkedLater,
   FUNCTION,
   notNull,
-  type OptionRule,
   type OptionRules,
   orInfinity,
   readOptions,
+  strictWholeFrom,
   wholeFrom,
 } from "./option-rules.js";
 
@@ -19,7 +19,7 @@ const MAX_PAGE_ITEMS = 10_000;
 const MAX_VERSION = 10_000;
 
 /** A string, such as the version in a package.json, is not converted, because setting `version` converts the stored state. */
-const version: OptionRule = { values: wholeFrom(1, MAX_VERSION).values, accepts: wholeFrom(1, MAX_VERSION).accepts };
+const version = strictWholeFrom(1, MAX_VERSION);
 
 const MACHINE_OPTIONS = {
   defineMachine: {

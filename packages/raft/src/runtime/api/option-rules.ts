@@ -68,9 +68,11 @@ function isValidLiteral(rules: OptionRules, given: object): boolean {
   return true;
 }
 
-/** The rules for options whose values are validated by the code that uses them. */
+/** The rule for an option whose value is validated by the code that uses it. */
+export const CHECKED_LATER: OptionRule = { values: "any value", accepts: () => true };
+
 export function checkedLater(names: readonly string[]): OptionRules {
-  return Object.fromEntries(names.map((name) => [name, { values: "any value", accepts: () => true }]));
+  return Object.fromEntries(names.map((name) => [name, CHECKED_LATER]));
 }
 
 /** Converts a bigint, or a string that spells a number. Returns any other value unchanged. */
@@ -93,6 +95,12 @@ export function wholeFrom(min: number, max = Number.MAX_SAFE_INTEGER): OptionRul
     accepts: (value) => typeof value === "number" && Number.isInteger(value) && value >= min && value <= max,
     convert: asNumber,
   };
+}
+
+/** Like `wholeFrom`, but converts nothing. The message also gives the default, if there is one. */
+export function strictWholeFrom(min: number, max: number, standard?: number): OptionRule {
+  const { values, accepts } = wholeFrom(min, max);
+  return { values: standard === undefined ? values : `${values} (default ${standard})`, accepts };
 }
 
 /**

@@ -10,6 +10,7 @@ import { checkFactory } from "./machine-factory.js";
 import { DAY_MS } from "./node-call-options.js";
 import type { Founder, PeerTlsOptions, RaftNodeOptions, TlsPolicy } from "./node-options.js";
 import {
+  CHECKED_LATER,
   FUNCTION,
   type OptionRule,
   oneOf,
@@ -18,6 +19,7 @@ import {
   recordLike,
   STRING,
   SWITCH,
+  strictWholeFrom,
   withMethods,
 } from "./option-rules.js";
 import { checkSecret } from "./secret.js";
@@ -88,22 +90,28 @@ export interface DiscoveredCluster {
   readonly founding: Configuration | null;
 }
 
-/** The non-numeric options. The type makes an omission a compile error. */
-const NON_NUMERIC_OPTIONS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMERIC_OPTIONS>]-?: true } = {
-  id: true,
-  address: true,
-  join: true,
-  cluster: true,
-  clusterToken: true,
-  directory: true,
-  stateMachine: true,
-  listenAddress: true,
-  leases: true,
-  tls: true,
-  secret: true,
-  insecure: true,
-  logger: true,
-  localSocket: true,
+/** The type makes an omission a compile error. `checkNodeOptions` checks the options whose errors need more than a rule. */
+const NON_NUMERIC_RULES: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof NumberOptions>]-?: OptionRule } = {
+  id: CHECKED_LATER,
+  address: CHECKED_LATER,
+  join: SWITCH,
+  cluster: CHECKED_LATER,
+  clusterToken: CHECKED_LATER,
+  directory: CHECKED_LATER,
+  stateMachine: CHECKED_LATER,
+  listenAddress: CHECKED_LATER,
+  leases: SWITCH,
+  tls: CHECKED_LATER,
+  secret: CHECKED_LATER,
+  insecure: SWITCH,
+  logger: withMethods("an object with the methods info, warn and error", "info", "warn", "error"),
+  localSocket: SWITCH,
+};
+
+const NUMBERS = Object.entries(NUMERIC_OPTIONS);
+const RULES = {
+  ...NON_NUMERIC_RULES,
+  ...Object.fromEntries(NUMBERS.map(([name, [standard, min, max]]) => [name, strictWholeFrom(min, max, standard)])),
 };
 
 const TLS = recordLike('{ certFile: "a.crt", keyFile: "a.key", trustedCaFile: "ca.crt" }');
@@ -117,7 +125,6 @@ const POLICY_RULES: { readonly [Name in keyof TlsPolicy]-?: OptionRule } = {
   allowsUnfitCertificate: SWITCH,
   keepsConnections: SWITCH,
 };
-const LOGGER = withMethods("an object with the methods info, warn and error", "info", "warn", "error");
 
 export const MAX_ZONE_BYTES = 64;
 export const ZONE: OptionRule = {
@@ -125,7 +132,7 @@ export const ZONE: OptionRule = {
   accepts: (value) => typeof value === "string" && (encodeUtf8(value)?.length ?? Number.POSITIVE_INFINITY) <= MAX_ZONE_BYTES,
 };
 
-export const OPTION_NAMES: readonly string[] = [...Object.keys(NON_NUMERIC_OPTIONS), ...Object.keys(NUMERIC_OPTIONS)];
+export const OPTION_NAMES: readonly string[] = Object.keys(RULES);
 
 export const HOST_OPTION_NAMES = [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders", "placement", "objects"];
 
@@ -244,10 +251,11 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   }
   if (options.secret !== undefined) checkSecret(options.secret, options.tls === undefined ? null : "tls");
   checkText("directory", options.directory);
-  for (const field of ["join", "leases", "localSocket", "insecure"] as const) readOption(field, SWITCH, options[field] ?? false);
-  if ((options.logger ?? null) !== null) readOption("logger", LOGGER, options.logger);
   if (options.directory === "") throw invalidOption("directory", "", "is empty: set it to this node's data directory");
-  const numbers = checkNumbers(options);
+  const read = readOptions(call, RULES, options);
+  const numbers = Object.fromEntries(
+    NUMBERS.map(([name, [standard]]) => [name, Reflect.get(read, name) ?? standard]),
+  ) as NumberOptions;
   if (numbers.heartbeatIntervalMs * 2 > numbers.electionTimeoutMs) {
     throw invalidValue(
       "heartbeatIntervalMs",
@@ -263,16 +271,4 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
 /** `option` is the path of the policy. */
 export function checkTlsPolicy(option: string, policy: unknown): void {
   readOptions(option, POLICY_RULES, policy as TlsPolicy | undefined, `${option}.`);
-}
-
-function checkNumbers(options: RaftNodeOptions): NumberOptions {
-  const checked = {} as { -readonly [Name in keyof NumberOptions]: number };
-  for (const name of Object.keys(NUMERIC_OPTIONS) as (keyof NumberOptions)[]) {
-    const [standard, low, high] = NUMERIC_OPTIONS[name];
-    const value = options[name] ?? standard;
-    if (!Number.isSafeInteger(value) || value < low || value > high)
-      throw invalidValue(name, value, `it must be a whole number from ${low} to ${high} (default ${standard})`);
-    checked[name] = value;
-  }
-  return checked;
 }

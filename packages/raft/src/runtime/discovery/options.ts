@@ -1,9 +1,10 @@
 /** The options of a replica that finds its peers by discovery, and their validation. */
 import { encodeUtf8 } from "../../core/utf8.js";
-import { checkOptionNames, conflictingOptions, invalidValue } from "../api/given-options.js";
+import { conflictingOptions, invalidValue } from "../api/given-options.js";
 import type { PeerOptions } from "../api/member-options.js";
+import { DAY_MS } from "../api/node-call-options.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
-import { readOption, SWITCH } from "../api/option-rules.js";
+import { type OptionRule, readOption, SWITCH, strictWholeFrom } from "../api/option-rules.js";
 import { checkAddress, checkName, checkNodeOptions, type NodeOptions, OPTION_NAMES, ZONE } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -73,7 +74,7 @@ export const REPLICA_OPTION_NAMES = [...OPTION_NAMES, ...NAMES];
 export const MAX_NAME_PREFIX_BYTES = 55;
 const STABILIZATION_TIMEOUTS = 2;
 const REPLACE_AFTER_TIMEOUTS = 10;
-const DAY_MS = 86_400_000;
+const VOTERS: OptionRule = { values: "1, 3, 5 or 7", accepts: (value) => [1, 3, 5, 7].includes(value as number) };
 
 export const EXAMPLE_OPTIONS = '{ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: () => new Counter() }';
 
@@ -95,9 +96,8 @@ export interface ReplicaSettings {
   readonly node: Omit<NodeOptions, "id" | "address">;
 }
 
-/** Validates the options of a replica and fills in defaults. Throws a RaftError. */
+/** Validates the values of a replica's options and fills in defaults. Throws a RaftError. */
 export function checkReplicaOptions(options: ReplicaOptions, defaultName = "replica"): ReplicaSettings {
-  checkOptionNames("openReplica", options, REPLICA_OPTION_NAMES, EXAMPLE_OPTIONS);
   const { name = defaultName, address = null, discover: _discover, ...rest } = options;
   const {
     expect = 3,
@@ -119,14 +119,14 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
     checkReachable("address", address);
   }
   readOption("bootstrap", SWITCH, bootstrap);
-  checkRange("expect", expect, 1, 64);
-  if (![1, 3, 5, 7].includes(voters)) throw invalidValue("voters", voters, "it must be 1, 3, 5 or 7");
-  checkRange("minVoters", minVoters, 1, voters);
+  readOption("expect", strictWholeFrom(1, 64), expect);
+  readOption("voters", VOTERS, voters);
+  readOption("minVoters", strictWholeFrom(1, voters), minVoters);
 
   // The node's identity is not known yet, so its other options are validated with a stand-in.
   const node = checkNodeOptions({ ...own, id: name, cluster: [{ name, address: "localhost:1" }] }, "openReplica");
   const { electionTimeoutMs, clusterToken, leases } = node;
-  if (replaceAfterMs !== undefined) checkRange("replaceAfterMs", replaceAfterMs, electionTimeoutMs, DAY_MS);
+  if (replaceAfterMs !== undefined) readOption("replaceAfterMs", strictWholeFrom(electionTimeoutMs, DAY_MS), replaceAfterMs);
   return {
     namePrefix: name,
     address,
@@ -143,9 +143,4 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
     zone: readOption("zone", ZONE, zone ?? ""),
     node: { ...node, cluster: [], join: true },
   };
-}
-
-function checkRange(field: string, value: number, min: number, max: number): void {
-  if (!Number.isSafeInteger(value) || value < min || value > max)
-    throw invalidValue(field, value, `it must be a whole number from ${min} to ${max}`);
 }

@@ -2,14 +2,14 @@
 /** The public types of RaftHost, and its promise-based wrapper around ../host/group-host.ts. */
 
 import type { RaftError } from "../api/errors.js";
-import { checkOptionNames, invalid, invalidValue, shown } from "../api/given-options.js";
+import { invalid, invalidValue, shown } from "../api/given-options.js";
 import { checkFactory } from "../api/machine-factory.js";
 import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeReadiness, NodeStatus, RaftNode } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
 import { type HostObjects, type ObjectKinds, readKinds } from "../api/object-kinds.js";
-import { BOOLEAN, readOption, STRING } from "../api/option-rules.js";
-import { checkGroupName, checkNodeOptions, HOST_OPTION_NAMES, NEEDED } from "../api/options.js";
+import { BOOLEAN, type OptionRule, readOption, STRING, strictWholeFrom } from "../api/option-rules.js";
+import { checkGroupName, checkNodeOptions } from "../api/options.js";
 import type { PurgeOptions, PurgeResult } from "../api/purge.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
@@ -331,37 +331,32 @@ export function createGroupHost<Machine extends StateMachine>(
   return new GroupHost<Machine>({ ...checkHostOptions(options), holdWeakly, newRaft }, makePorts());
 }
 
+/** Validates the values of a host's options and fills in defaults. Throws a RaftError. */
 export function checkHostOptions<Machine extends StateMachine>(options: RaftHostOptions<Machine>): GroupHostOptions<Machine> {
-  checkOptionNames("openRaftHost", options, HOST_OPTION_NAMES, NEEDED);
   const kinds = readKinds(options.objects);
   if (kinds.size === 0 || options.stateMachine != null) checkFactory(options.stateMachine);
-  const {
-    stateMachine,
-    idleHeartbeatMs = 60_000,
-    maxGroups = kinds.size > 0 ? MAX_GROUPS : 2000,
-    balanceLeaders,
-    ...others
-  } = options;
-  const { objects: _objects, placement: _placement, ...rest } = others;
+  const { stateMachine, balanceLeaders, objects: _objects, placement: _placement, ...others } = options;
+  const { idleHeartbeatMs = 60_000, maxGroups = kinds.size > 0 ? MAX_GROUPS : 2000, ...rest } = others;
   const placement = readPlacement(options.placement);
   const node = checkNodeOptions({ ...rest, stateMachine: () => new GroupList() }, "openRaftHost");
-  const min = 10 * node.electionTimeoutMs;
-  if (!Number.isSafeInteger(idleHeartbeatMs) || (idleHeartbeatMs !== 0 && (idleHeartbeatMs < min || idleHeartbeatMs > 3_600_000)))
-    throw invalid(
-      `idleHeartbeatMs is ${shown(idleHeartbeatMs)}: it must be 0, or a whole number from ${min} (ten election timeouts) to 3600000`,
-    );
-  if (!Number.isSafeInteger(maxGroups) || maxGroups < 1 || maxGroups > MAX_GROUPS)
-    throw invalid(`maxGroups is ${shown(maxGroups)}: it must be a whole number from 1 to ${MAX_GROUPS} (default 2000)`);
   // The suffix changes the cluster ID, so that a host and a standalone node never join the same cluster.
   const token = `${node.clusterToken}\u0000groups`;
   return {
     node: { ...node, clusterToken: token },
     newMachine: stateMachine ?? undefined,
     kinds,
-    idleHeartbeatMicros: idleHeartbeatMs * 1000,
-    maxGroups,
+    idleHeartbeatMicros: readOption("idleHeartbeatMs", idleHeartbeatRule(node.electionTimeoutMs), idleHeartbeatMs) * 1000,
+    maxGroups: readOption("maxGroups", strictWholeFrom(1, MAX_GROUPS, 2000), maxGroups),
     placement,
     balanceLeaders: readOption("balanceLeaders", BOOLEAN, balanceLeaders ?? placement !== null),
+  };
+}
+
+function idleHeartbeatRule(electionTimeoutMs: number): OptionRule {
+  const [min, max] = [10 * electionTimeoutMs, 3_600_000];
+  return {
+    values: `0, or a whole number from ${min} (ten election timeouts) to ${max}`,
+    accepts: (value) => value === 0 || strictWholeFrom(min, max).accepts(value),
   };
 }
 
