@@ -91,7 +91,7 @@ export { type ErrorSubject, type OptionNamer, StructuredError, type Wording } fr
 export { isUnset, unsetOption } from "./runtime/api/unset-security.js";
 export { clusterIdOf, hexadecimal } from "./runtime/cluster-id.js";
 export { hazardsOf, reclaimSpace } from "./runtime/facade/node-api.js";
-export { IF_QUORUM_LOST } from "./runtime/group/outcomes.js";
+export { IF_QUORUM_LOST, notExecuted } from "./runtime/group/outcomes.js";
 export { decodeSessionEntry } from "./runtime/group/session-table/request.js";
 export { type BackupHead, BackupReader } from "./runtime/group/snapshots/backup-file.js";
 export type { Inspection } from "./runtime/host/routing/inspection.js";

@@ -36,7 +36,8 @@ import { checkReplicaOptions, EXAMPLE_OPTIONS, REPLICA_OPTION_NAMES, type Replic
 import { ReplicaHost, type ReplicaPorts, type ReplicaStatus } from "./runtime/discovery/replica-host.js";
 import { findWorkingCluster } from "./runtime/discovery/working-cluster.js";
 import { rejecting } from "./runtime/facade/promised.js";
-import { createNodeApi, type Ports, RaftError, type RaftNode, type StateMachine } from "./runtime/index.js";
+import { notExecuted } from "./runtime/group/outcomes.js";
+import { createNodeApi, type Ports, type RaftNode, type StateMachine } from "./runtime/index.js";
 import { logLine } from "./runtime/printable.js";
 import { exposition, type Metric } from "./runtime/prometheus.js";
 import { asError, runTask } from "./runtime/task.js";
@@ -193,7 +194,7 @@ async function open<Machine extends StateMachine>(
   );
   const close: Replica["close"] = rejecting((closeOptions) => {
     const { leave = true } = readOptions("close", { leave: BOOLEAN }, closeOptions);
-    abandon(new RaftError("closed", "the replica was closed", { outcome: "not-executed", retry: "elsewhere" }));
+    abandon(notExecuted("closed", "the replica was closed", { retry: "elsewhere" }));
     return new Promise((resolve) => detached(() => host.close(resolve, leave)));
   });
   return {

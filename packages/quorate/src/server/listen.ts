@@ -2,8 +2,7 @@
 import { lstatSync, rmSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import { connect } from "node:net";
-import { formatAddress, type Wording } from "@quorate/raft/internal";
-import { RaftError } from "@quorate/raft/runtime";
+import { formatAddress, notExecuted, type Wording } from "@quorate/raft/internal";
 import type { HttpRoute } from "../transport/http/route.js";
 import { httpRouter } from "../transport/http/router.js";
 import type { AddressOptions, ClientPort } from "../transport/port/client-port.js";
@@ -33,11 +32,9 @@ export async function listen(
       EACCES: `permission denied; choose ${other}`,
     };
     const reason: Wording = (name) => (code in reasons ? `${reasons[code]} with ${name(option)}` : (error as Error).message);
-    throw new RaftError("address", (name) => `cannot listen for clients on ${written(address)}: ${reason(name)}`, {
+    throw notExecuted("address", (name) => `cannot listen for clients on ${written(address)}: ${reason(name)}`, {
       option,
       value: written(address),
-      outcome: "not-executed",
-      retry: "never",
       cause: error,
     });
   }

@@ -4,17 +4,15 @@
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { AS_IS_FILE } from "@quorate/raft/internal";
-import { RaftError } from "@quorate/raft/runtime";
+import { AS_IS_FILE, notExecuted } from "@quorate/raft/internal";
 
 export function refuseIfRestoredAsIs(directory: string): void {
   const mark = join(directory, AS_IS_FILE);
   if (!existsSync(mark)) return;
-  throw new RaftError(
+  throw notExecuted(
     "dataDirectory",
     `${directory} was created by restoreDirectory or recoverDirectory, which do not raise a store's revision, so fencing tokens would go backwards: ` +
       `restore the backup with quorate restore instead, or run quorate recover on this directory. To keep the revision, remove the file ${mark}`,
-    { outcome: "not-executed", retry: "never" },
   );
 }
 

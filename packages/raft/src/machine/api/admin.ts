@@ -1,10 +1,11 @@
 /** Inspects and repairs a running versioned machine through a node's public API. */
+
 import { randomUUID } from "node:crypto";
 import { bound } from "../../platform/process/async-context.js";
-import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { readOption, wholeFrom } from "../../runtime/api/option-rules.js";
+import { notExecuted } from "../../runtime/group/outcomes.js";
 import type { MachineCodec } from "../values/codec.js";
 import { decodeResult } from "../values/messages.js";
 import type { Applied } from "../versioned/applied.js";
@@ -36,10 +37,10 @@ export function createAdmin(node: WatchedNode, codec: MachineCodec, options: Mac
       throw invalid("the state has not been converted yet: wait until status().machine.stateVersion is 1");
     const { id, role, leader, currentTerm } = node.status();
     if (role !== "leader")
-      throw new RaftError(
+      throw notExecuted(
         "notLeader",
         `a repair must run on the leader: call it on ${leader?.name ?? "the leader"}, or first call node.transferLeadership({ to: ${shown(id)} })`,
-        { outcome: "not-executed", retry: "elsewhere", leader },
+        { retry: "elsewhere", leader },
       );
     const token = randomUUID();
     const handler = change.bind(definition.repairContext);

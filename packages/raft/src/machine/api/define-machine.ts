@@ -1,5 +1,5 @@
 /** Builds a typed state machine from an initial state and a set of functions. */
-import { RaftError } from "../../runtime/api/errors.js";
+
 import { conflictingOptions, invalid, shown } from "../../runtime/api/given-options.js";
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { MAX_QUERY_BYTES, NAMED_CALLS } from "../../runtime/api/named-calls.js";
@@ -12,6 +12,7 @@ import type { TimeLimit } from "../../runtime/api/time-limit.js";
 import { bytesOf, type Command, sendCall } from "../../runtime/api/typed-call.js";
 import { rejecting } from "../../runtime/facade/promised.js";
 import { routedQueryOf } from "../../runtime/facade/route.js";
+import { notExecuted } from "../../runtime/group/outcomes.js";
 import { checkState, finished } from "../drafts/stored-tree.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
@@ -160,10 +161,7 @@ function checkCall(codec: MachineCodec, name: string, args: unknown[], maxBytes:
     if (!(error instanceof TooLarge || error instanceof TooLargeForHeap))
       throw error instanceof InvalidValue ? invalid(`${name}: ${error.message}`) : error;
     const reason = error instanceof TooLarge ? `the limit is ${maxBytes} bytes, so split the call` : error.message;
-    throw new RaftError("tooLarge", `the arguments of ${name} are too large: ${reason}`, {
-      outcome: "not-executed",
-      retry: "never",
-    });
+    throw notExecuted("tooLarge", `the arguments of ${name} are too large: ${reason}`);
   }
 }
 

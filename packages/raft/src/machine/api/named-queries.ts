@@ -1,4 +1,5 @@
 /** Implements `at` and `watchQuery`. Through a node, a query takes the same encoded form as through a route, so that both behave alike. */
+
 import { detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
@@ -6,6 +7,7 @@ import { MAX_QUERY_BYTES, missingCode, type NamedCalls, namedCallsOf } from "../
 import type { ProposeOptions, ReadOptions } from "../../runtime/api/node.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
 import { type RoutedQuery, routedQueryOf, routeOptionsOf } from "../../runtime/facade/route.js";
+import { notExecuted } from "../../runtime/group/outcomes.js";
 import type { Previous } from "../../runtime/host/routing/call.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { checkDecodedSize, withinHeap } from "../values/heap-meter.js";
@@ -108,7 +110,7 @@ function watchTarget(
 function checkSize({ length }: Uint8Array): void {
   if (length <= MAX_QUERY_BYTES) return;
   const message = `the arguments of the query have ${length} bytes, but the limit is ${MAX_QUERY_BYTES}: split the call`;
-  throw new RaftError("tooLarge", message, { outcome: "not-executed", retry: "never" });
+  throw notExecuted("tooLarge", message);
 }
 
 /** Like a routed query, it runs the code of the node's machine, which can be of another release than the caller's definition. */

@@ -14,6 +14,7 @@ import type { RaftStart } from "../../core/start.js";
 import { RaftError } from "../api/errors.js";
 import { asOpeningError } from "../api/given-options.js";
 import type { StateMachine } from "../api/state-machine.js";
+import { notExecuted } from "../group/outcomes.js";
 import { newIncarnation } from "../member-id.js";
 import { overriding } from "../overriding.js";
 import type { Disk, Ports, Transport } from "../ports.js";
@@ -417,7 +418,7 @@ export class ReplicaHost<Machine extends StateMachine> {
 
   fail(reason: string): void {
     this.node?.fail(reason);
-    this.#fail(new RaftError("failed", reason, { outcome: "not-executed", retry: "never" }));
+    this.#fail(notExecuted("failed", reason));
   }
 
   #fail(error: Error): void {

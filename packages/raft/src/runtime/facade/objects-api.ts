@@ -1,10 +1,10 @@
 /** Builds `host.objects`. The host provides a `KindPort` for each kind, and the kind's definition adds the typed calls. */
 
-import { RaftError } from "../api/errors.js";
 import { shown } from "../api/given-options.js";
 import type { RaftNode } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
+import { notExecuted } from "../group/outcomes.js";
 import { deadline } from "../group/requests.js";
 import type { GroupHost } from "../host/group-host.js";
 import type { Removed } from "../host/list/group-calls.js";
@@ -94,7 +94,7 @@ function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<
     const node = local ? group(found) : null;
     if (node !== null) return node;
     const message = `admin needs a replica of the object ${shown(found)}: call it on one of the hosts ${voters.join(", ")}`;
-    throw new RaftError("notLeader", message, { outcome: "not-executed", retry: "elsewhere", reason: "noReplica" });
+    throw notExecuted("notLeader", message, { retry: "elsewhere", reason: "noReplica" });
   }
 
   return {

@@ -8,8 +8,9 @@
 import { isSameContent, type SnapshotContent } from "../../core/message.js";
 import type { Raft } from "../../core/raft.js";
 import { type Entry, type Index, type LogPosition, NO_POSITION } from "../../core/types.js";
-import { RaftError } from "../api/errors.js";
+import type { RaftError } from "../api/errors.js";
 import type { GroupContext } from "./context.js";
+import { notExecuted } from "./outcomes.js";
 import { type RequestTarget, refuseIfStopped, submitRead } from "./requests.js";
 import { type BackupHead, BackupWriter } from "./snapshots/backup-file.js";
 import type { SnapshotStore } from "./snapshots/snapshot-store.js";
@@ -65,13 +66,10 @@ export function openBackup(group: Source, takenAt: string, opened: Opened, isLoc
 export function refuseLocal(group: Source): RaftError | null {
   const raft = group.running?.raft;
   const refuse = (why: string): RaftError =>
-    new RaftError(
+    notExecuted(
       "dataDirectory",
       `${group.options.id} ${why}: take the local backup on another member, which quorate status names`,
-      {
-        outcome: "not-executed",
-        retry: "elsewhere",
-      },
+      { retry: "elsewhere" },
     );
   const stopped = refuseIfStopped(group);
   if (stopped !== null) return stopped;
@@ -89,7 +87,7 @@ function entriesAfter(raft: Raft, index: Index): readonly Entry[] | null {
 
 function asRaftError(error: Error | null): RaftError {
   const message = `a snapshot for the backup could not be taken: ${error?.message ?? "unknown reason"}`;
-  return new RaftError("dataDirectory", message, { outcome: "not-executed", retry: "now" });
+  return notExecuted("dataDirectory", message, { retry: "now" });
 }
 
 function sourceOf(

@@ -1,11 +1,12 @@
 /** Takes a group from its stored data to the callback of `open`, which lifecycle.ts holds meanwhile. */
+
 import { InvariantViolation } from "../../core/invariants.js";
-import { RaftError } from "../api/errors.js";
 import { asOpeningError } from "../api/given-options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { REMEDY } from "../log/remedy.js";
 import { asError, runTask, type Task } from "../task.js";
 import type { Lifecycle } from "./lifecycle.js";
+import { notExecuted } from "./outcomes.js";
 import { closeDirectory, type DirectoryUser } from "./shutdown.js";
 import { canLeadAlone, type StartedGroup } from "./start-group.js";
 import type { LoadedState, StateLoader } from "./state-loader.js";
@@ -50,7 +51,7 @@ function* load<Machine extends StateMachine>(group: OpeningGroup<Machine>): Task
 
 function closedWhileLoading(group: DirectoryUser, lifecycle: Lifecycle): void {
   const opened = lifecycle.takeOnOpened();
-  const refusal = new RaftError("closed", "the node was closed", { outcome: "not-executed", retry: "elsewhere" });
+  const refusal = notExecuted("closed", "the node was closed", { retry: "elsewhere" });
   closeDirectory(group, () => opened?.(refusal));
 }
 
@@ -70,9 +71,5 @@ export function failOpening(group: Pick<OpeningGroup<StateMachine>, "close">, li
 /** The error for stored data whose parts are individually valid, but inconsistent with each other. */
 function asContradiction(thrown: unknown, location: string): Error {
   if (!(thrown instanceof InvariantViolation)) return asError(thrown);
-  return new RaftError("dataDirectory", `${location} is inconsistent (${thrown.message}). ${REMEDY}`, {
-    outcome: "not-executed",
-    retry: "never",
-    cause: thrown,
-  });
+  return notExecuted("dataDirectory", `${location} is inconsistent (${thrown.message}). ${REMEDY}`, { cause: thrown });
 }

@@ -1,6 +1,6 @@
 /** How requests of every kind are settled, and the errors that tell a caller whether its request was executed. */
-import { type LeaderHint, type Outcome, RaftError, type Retry } from "../api/errors.js";
-import type { ErrorReason } from "../api/structured-error.js";
+import { type LeaderHint, type Outcome, RaftError, type RaftErrorCode, type Retry } from "../api/errors.js";
+import type { ErrorSubject, Wording } from "../api/structured-error.js";
 
 /** A hint at the most common cause of a timeout. */
 export const WHO_IS_UP = "Is a majority of the members up?";
@@ -10,8 +10,24 @@ export const IF_QUORUM_LOST =
 export const NO_REPLICA =
   "this host is not a member of the group: send the request to a host that is, which host.locate or quorate status names";
 export const CONGESTED = "Commands arrive faster than the cluster completes them: send fewer at a time, or raise timeoutMs.";
-/** Error codes for which a retry on the same node would fail again. */
-const FINAL: ReadonlySet<string> = new Set(["tooLarge", "closed", "failed"]);
+
+/** The `retry` of a request that was not executed. It is "never" for any other code. */
+const RETRY: { readonly [Code in RaftErrorCode]?: Retry } = {
+  timeout: "now",
+  aborted: "now",
+  overloaded: "now",
+  notLeader: "now",
+  termNotCommitted: "now",
+  changePending: "now",
+  votersNotReady: "now",
+  transferring: "now",
+  transferFailed: "now",
+  noTarget: "now",
+  removed: "elsewhere",
+  outdated: "elsewhere",
+};
+/** These codes are final only on this node, so the request can go to the leader if it is known. */
+const LOCAL: ReadonlySet<RaftErrorCode> = new Set(["tooLarge", "closed", "failed"]);
 
 /** Called once with a request's result or error. */
 export type Settle<T> = (error: RaftError | null, result: T | null) => void;
@@ -24,29 +40,19 @@ export function settleNow<T>(settle: Settle<T>, error: RaftError | null, result:
   return null;
 }
 
-export interface ErrorDetail {
+export interface ErrorDetail extends ErrorSubject {
   readonly leader?: LeaderHint | null;
   readonly cause?: unknown;
-  readonly reason?: ErrorReason | undefined;
-  readonly value?: unknown;
   /** By default, it follows from the code. */
   readonly retry?: Retry;
 }
 
-export function notExecuted(
-  code: "timeout" | "aborted" | "closed" | "overloaded" | "tooLarge" | "notLeader" | "failed" | "removed",
-  message: string,
-  detail: ErrorDetail = {},
-): RaftError {
-  const retry = code === "removed" ? "elsewhere" : FINAL.has(code) ? (detail.leader == null ? "never" : "elsewhere") : "now";
+export function notExecuted(code: RaftErrorCode, message: string | Wording, detail: ErrorDetail = {}): RaftError {
+  const retry = RETRY[code] ?? (LOCAL.has(code) && detail.leader != null ? "elsewhere" : "never");
   return new RaftError(code, message, { outcome: "not-executed", retry, ...detail });
 }
 
-export function unknownOutcome(
-  code: "timeout" | "aborted" | "closed" | "failed" | "removed" | "leadershipLost",
-  message: string,
-  detail: ErrorDetail = {},
-): RaftError {
+export function unknownOutcome(code: RaftErrorCode, message: string, detail: ErrorDetail = {}): RaftError {
   const retry = code === "closed" || code === "failed" || code === "removed" ? "elsewhere" : "now";
   return new RaftError(code, message, { outcome: "unknown", retry, ...detail });
 }
@@ -71,5 +77,5 @@ export function withoutReplica({ code, message, outcome }: Pick<RaftError, "code
  * The error for a request settled with neither a result nor an error. This should never happen, and reports an unknown outcome.
  */
 export function unexplained(): RaftError {
-  return new RaftError("failed", "the request was settled without a reason", { outcome: "unknown", retry: "now" });
+  return unknownOutcome("failed", "the request was settled without a reason", { retry: "now" });
 }

@@ -5,9 +5,11 @@
  * A response serves the reads that were waiting when its request was sent, and no others: a later read may have begun after the
  * leader chose the index. A request that may be lost is therefore followed by another, but stays valid (rule: slow is not dead).
  */
+
 import type { Index, Micros } from "../../core/types.js";
-import { RaftError } from "../api/errors.js";
+import type { RaftError } from "../api/errors.js";
 import { describeOverrun, type Overrun, type Stopwatch } from "../api/time-limit.js";
+import { notExecuted } from "./outcomes.js";
 import type { SliceLimit, TimeSlices } from "./shared/time-slices.js";
 
 export interface Read {
@@ -199,7 +201,7 @@ export class Reads {
     const isSame = ({ query }: Read): boolean => query?.name() === name;
     this.#runnable = [...this.#runnable.filter((each) => !isSame(each)), ...this.#runnable.filter(isSame)];
     const message = `the query ${name} failed: ${describeOverrun(overrun)}`;
-    this.settle(read, new RaftError("timeout", message, { outcome: "not-executed", retry: "never" }));
+    this.settle(read, notExecuted("timeout", message, { retry: "never" }));
   }
 
   expire(now: Micros, error: () => RaftError): void {

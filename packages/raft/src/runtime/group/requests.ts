@@ -426,7 +426,7 @@ export function refuseIfStopped(node: RequestTarget): RaftError | null {
 /** Code that is older than the state would misread it, and misinterpret the results of commands. */
 function refuseIfOutdated(node: RequestTarget): RaftError | null {
   const refusal = node.executor?.refusal ?? null;
-  return refusal === null ? null : new RaftError("outdated", refusal, { outcome: "not-executed", retry: "elsewhere" });
+  return refusal === null ? null : notExecuted("outdated", refusal);
 }
 
 export function refuseSize({ options }: Pick<GroupContext, "options">, command: Command): RaftError | null {

@@ -10,7 +10,7 @@ import type { StateMachine } from "../api/state-machine.js";
 import type { GroupContext } from "./context.js";
 import { handOver } from "./hand-over.js";
 import type { Lifecycle, StopCode } from "./lifecycle.js";
-import type { ErrorDetail } from "./outcomes.js";
+import { type ErrorDetail, notExecuted, unknownOutcome } from "./outcomes.js";
 import type { RequestTarget } from "./requests.js";
 import type { StartedGroup } from "./start-group.js";
 import type { StateLoader } from "./state-loader.js";
@@ -136,7 +136,7 @@ export class Shutdown {
     const opened = this.#lifecycle.takeOnOpened();
     const failure = `the node has failed: ${reason}`;
     const onReleased = (): void => {
-      opened?.(new RaftError("failed", failure, { outcome: "not-executed", retry: "never", cause }));
+      opened?.(notExecuted("failed", failure, { cause }));
       group.onFailure?.(reason);
     };
     this.#stop({ code: "failed", reason: failure, event: { type: "failed", reason }, onReleased });
@@ -204,7 +204,7 @@ export class Shutdown {
     group.proposals.settleAll(code, reason, detail);
     group.transfers.settleAll(code, reason, detail);
     group.reads.settleAll(() => new RaftError(code, reason, { outcome: "not-executed", retry: "elsewhere", ...detail }));
-    started?.membership.settleAll(() => new RaftError(code, reason, { outcome: "unknown", retry: "elsewhere", ...detail }));
+    started?.membership.settleAll(() => unknownOutcome(code, reason, detail));
     group.hostProcess.end(group, () => {
       this.#release = () => closeDirectory(group, done);
       if (detail.reason !== "groupNotFound") this.#takeRelease()?.();

@@ -1,6 +1,6 @@
 /** Makes a read wait for the migration if its member is ahead (machine/succession.ts). A route does not use this, and tries another voter. */
 import type { Micros } from "../../core/types.js";
-import { RaftError } from "../api/errors.js";
+import type { RaftError } from "../api/errors.js";
 import { pendingMigration } from "../api/executor.js";
 import type { Consistency, ReadOptions } from "../api/node.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -9,7 +9,7 @@ import type { Read } from "./reads.js";
 import { micros, type Query, type QueryResult, type RequestTarget, submitQuery } from "./requests.js";
 
 const NO_INDEX = Number.MAX_SAFE_INTEGER;
-const PENDING = { outcome: "not-executed", retry: "now", reason: "migrationPending" } as const;
+const PENDING = { reason: "migrationPending" } as const;
 const SPENT_WAITING = "timeoutMs elapsed, mostly while the read waited for a migration, which has now ended: try again";
 
 /** Like `submitQuery`, but a query that needs a migration runs again after it. */
@@ -31,7 +31,7 @@ export function submitWaitingQuery<Machine extends StateMachine, T>(
       // If the second attempt had little time left, blame the migration rather than a missing majority. A query that exceeded its time
       // limit, or a read on a non-member, keeps its own error.
       if (error?.code === "timeout" && error.retry === "now" && 2 * micros(leftMs) < micros(timeoutMs))
-        return settle(new RaftError("timeout", SPENT_WAITING, PENDING), null);
+        return settle(notExecuted("timeout", SPENT_WAITING, PENDING), null);
       if (error?.reason !== "migrationPending") return settle(error, result);
       giveUp = awaitMigration(node, expiresAt, error, (failure) =>
         failure === null ? attempt(Math.max(1, (expiresAt - node.clock.now()) / 1000)) : settle(failure, null),
@@ -54,7 +54,7 @@ function awaitMigration(
   const { reads, options, clock } = node;
   // The reads that prove the member ready must still find space, or the deploy could not go on.
   if (2 * reads.count >= options.maxPendingReads) {
-    done(new RaftError("overloaded", `${reads.count} reads are already pending (maxPendingReads), and ${message}`, PENDING));
+    done(notExecuted("overloaded", `${reads.count} reads are already pending (maxPendingReads), and ${message}`, PENDING));
     return null;
   }
   const pending = (): number | null => node.executor && pendingMigration(node.executor);
@@ -66,7 +66,7 @@ function awaitMigration(
     settled: false,
     isDue: () => read.settled || pending() !== version || node.running?.versions?.migrationFailure !== null,
     settle: (error) =>
-      done(error?.code === "timeout" ? new RaftError("timeout", `timeoutMs elapsed, and ${message}`, PENDING) : error),
+      done(error?.code === "timeout" ? notExecuted("timeout", `timeoutMs elapsed, and ${message}`, PENDING) : error),
   };
   reads.add(read, NO_INDEX);
   node.running?.driver.schedule();

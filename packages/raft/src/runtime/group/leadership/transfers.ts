@@ -5,9 +5,9 @@
 import type { RaftEvent } from "../../../core/event.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId, Micros, Term } from "../../../core/types.js";
-import { RaftError, type RaftErrorCode } from "../../api/errors.js";
+import type { RaftError, RaftErrorCode } from "../../api/errors.js";
 import { memberName } from "../../member-id.js";
-import { type ErrorDetail, type Settle, unknownOutcome } from "../outcomes.js";
+import { type ErrorDetail, notExecuted, type Settle, unknownOutcome } from "../outcomes.js";
 
 export interface PendingTransfer {
   /** Null lets the leader choose the best voter. */
@@ -43,8 +43,7 @@ const REFUSALS: { readonly [Name in Exclude<Refusal, "self">]: readonly [RaftErr
 
 export function transferRefused(refusal: Exclude<Refusal, "self">): RaftError {
   const [code, message] = REFUSALS[refusal];
-  const retry = code === "unknownMember" || code === "notVoter" ? "never" : "now";
-  return new RaftError(code, message, { outcome: refusal === "failed" ? "unknown" : "not-executed", retry });
+  return refusal === "failed" ? unknownOutcome(code, message) : notExecuted(code, message);
 }
 
 export class Transfers {
@@ -92,11 +91,7 @@ export class Transfers {
     if (leader === null) return;
     for (const pending of this.#take((each) => term > each.term || leader !== each.from)) {
       if (leader === (pending.to ?? leader) && leader !== pending.from) pending.settle(null, leader);
-      else
-        pending.settle(
-          new RaftError("transferFailed", `${memberName(leader)} was elected instead`, { outcome: "not-executed", retry: "now" }),
-          null,
-        );
+      else pending.settle(notExecuted("transferFailed", `${memberName(leader)} was elected instead`), null);
     }
   }
 

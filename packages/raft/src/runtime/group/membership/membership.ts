@@ -17,7 +17,7 @@ import { isJoint } from "../../../core/membership/quorum.js";
 import type { ChangeResponse } from "../../../core/message.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Index, MemberId, Micros, Term } from "../../../core/types.js";
-import { type LeaderHint, RaftError } from "../../api/errors.js";
+import type { LeaderHint, RaftError } from "../../api/errors.js";
 import type { MembershipProgress, MembershipResult, NewMember } from "../../api/node.js";
 import { GROUP } from "../../log/group-log.js";
 import { memberId, memberName } from "../../member-id.js";
@@ -260,19 +260,12 @@ export class MembershipWork {
     if (index > 0 && !pending.isCommitted)
       return this.#finish(
         pending,
-        new RaftError(
+        unknownOutcome(
           "resultUnavailable",
           `this node received index ${index} in a snapshot, so the outcome of this change is unknown; check the members before you retry`,
-          { outcome: "unknown", retry: "now" },
         ),
       );
-    this.#finish(
-      pending,
-      new RaftError("changeCancelled", "the change was cancelled, or another change has undone it", {
-        outcome: "not-executed",
-        retry: "never",
-      }),
-    );
+    this.#finish(pending, notExecuted("changeCancelled", "the change was cancelled, or another change has undone it"));
   }
 
   /**
@@ -524,17 +517,8 @@ const WHY: Readonly<Record<MembershipRefusal, string>> = {
   nothingToDo: "the change would have no effect",
 };
 
-const TRANSIENT: ReadonlySet<MembershipRefusal> = new Set([
-  "notLeader",
-  "termNotCommitted",
-  "changePending",
-  "transferring",
-  "votersNotReady",
-]);
-
 export function refusalError(refusal: MembershipRefusal, leader: LeaderHint | null, message = WHY[refusal]): RaftError {
-  const retry = refusal === "notLeader" && leader !== null ? "elsewhere" : TRANSIENT.has(refusal) ? "now" : "never";
-  return new RaftError(refusal, message, { outcome: "not-executed", retry, leader });
+  return notExecuted(refusal, message, refusal === "notLeader" && leader !== null ? { leader, retry: "elsewhere" } : { leader });
 }
 
 function timedOut(timeoutMs: number, delays: readonly string[]): RaftError {

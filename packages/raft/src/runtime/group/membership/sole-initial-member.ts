@@ -8,15 +8,17 @@
  * The leader decides, also for a change that another member forwards. The core knows nothing of `force` or of this refusal, so
  * they travel as notes.
  */
+
 import { changed, type MembershipChange } from "../../../core/membership/membership-change.js";
 import type { ChangeRequest } from "../../../core/message.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
-import { RaftError } from "../../api/errors.js";
+import type { RaftError } from "../../api/errors.js";
 import { GROUP } from "../../log/group-log.js";
 import { memberName } from "../../member-id.js";
 import { encodeNote } from "../../wire/payload.js";
 import type { GroupContext } from "../context.js";
+import { notExecuted } from "../outcomes.js";
 
 /** Each `forceChange` note directly precedes its request, so only a few are ever remembered at once. */
 const MAX_FORCED = 64;
@@ -27,10 +29,10 @@ export function wouldBootstrapAgain({ number, options }: Pick<GroupContext, "num
 
 export function joinRequired(leader: MemberId): RaftError {
   const name = memberName(leader);
-  return new RaftError(
+  return notExecuted(
     "invalidArgument",
     `${name} is the cluster's only initial member, and runs without the join option. If it lost its disk, it would bootstrap a second cluster, and the writes that it acknowledged there would be lost. Restart ${name} with join: true (--join), which does not affect its data, and add the voter again. To accept the risk instead, pass force: true (--force)`,
-    { outcome: "not-executed", retry: "never", reason: "missingOption", option: "join" },
+    { reason: "missingOption", option: "join" },
   );
 }
 

@@ -10,7 +10,7 @@ import type { ProposeResult } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Command } from "../../api/typed-call.js";
 import type { Timer } from "../../timers.js";
-import { type GiveUp, notExecuted, type Settle, settleNow } from "../outcomes.js";
+import { type GiveUp, notExecuted, type Settle, settleNow, unknownOutcome } from "../outcomes.js";
 import { type RequestTarget, recordRefusal, refuseSize } from "../requests.js";
 import { SessionCall, type SessionRequest } from "../session-table/request.js";
 import type { SessionReply } from "../session-table/table.js";
@@ -212,10 +212,10 @@ export function errorOf(reply: SessionReply | null, session: Index, inDoubt: boo
         { outcome: "executed", retry: "never" },
       );
     case "forgotten":
-      return new RaftError(
+      return unknownOutcome(
         "resultUnavailable",
         `session ${session} has already acknowledged all sequence numbers below ${reply.lowestWaiting}, so it is no longer known whether this command was executed`,
-        { outcome: "unknown", retry: "never" },
+        { retry: "never" },
       );
     default:
       return invalid(`the request is invalid for session ${session}: its sequence numbers are too far apart`);

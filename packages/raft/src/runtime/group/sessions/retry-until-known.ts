@@ -3,7 +3,7 @@
  * permanent errors are reported immediately.
  */
 import type { Index, Micros } from "../../../core/types.js";
-import { RaftError } from "../../api/errors.js";
+import type { RaftError } from "../../api/errors.js";
 import type { Command } from "../../api/typed-call.js";
 import { type GiveUp, notExecuted, unexplained, unknownOutcome } from "../outcomes.js";
 import { KEEP_ALIVE_CALLER, type Moment, type Proposal, type SettleProposal } from "../proposals/proposal.js";
@@ -161,23 +161,10 @@ function isRetryable({ code, reason }: RaftError, inDoubt: boolean): boolean {
 /** An earlier attempt has an unknown outcome, so the request as a whole has one too, whatever happened to the last attempt. */
 export function asUnknown(error: RaftError): RaftError {
   if (error.outcome !== "not-executed") return error;
-  const { reason, value, retry } = error;
-  if (reason === "noReplica" || reason === "groupNotFound") {
-    const message = `${error.message}; an earlier attempt may have been executed`;
-    return new RaftError(error.code, message, { outcome: "unknown", retry, reason, value });
-  }
-  switch (error.code) {
-    case "timeout":
-    case "aborted":
-    case "closed":
-    case "failed":
-      return unknownOutcome(error.code, `${error.message}; an earlier attempt may have been executed`, { leader: error.leader });
-    default:
-      return new RaftError(error.code, `${error.message}; an earlier attempt may have been executed`, {
-        outcome: "unknown",
-        retry: error.retry,
-        leader: error.leader,
-        cause: error,
-      });
-  }
+  const { code, reason, value, retry, leader } = error;
+  const message = `${error.message}; an earlier attempt may have been executed`;
+  if (reason === "noReplica" || reason === "groupNotFound") return unknownOutcome(code, message, { retry, reason, value });
+  if (code === "timeout" || code === "aborted" || code === "closed" || code === "failed")
+    return unknownOutcome(code, message, { leader });
+  return unknownOutcome(code, message, { retry, leader, cause: error });
 }

@@ -4,13 +4,14 @@
  * The log does not say which code has written it. But if it reaches back to an older snapshot, or to its beginning, unchanged commands
  * must lead from there to the newest snapshot.
  */
+
 import type { SnapshotMetadata } from "../../../core/output.js";
-import { RaftError } from "../../api/errors.js";
 import { executorOf } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { RecoveredGroup } from "../../log/group-log.js";
 import { perform, type Task } from "../../task.js";
 import { MachineRunner } from "../machine/machine-runner.js";
+import { notExecuted } from "../outcomes.js";
 import { restoreFrom } from "./restore.js";
 import type { SnapshotStore } from "./snapshot-store.js";
 
@@ -40,10 +41,9 @@ export function* checkReplay(machine: StateMachine, history: StoredHistory): Tas
     return;
   }
   if (replayed === null || executor.hasStateOf(replayed)) return;
-  throw new RaftError(
+  throw notExecuted(
     "dataDirectory",
     `the log of this classic machine no longer leads to its snapshot at index ${end}, so its commands or initial have changed, and would change the results of later entries: restore the original code, and add only version: 1. If the commands are not deterministic, convert the cluster on release 0.13.0`,
-    { outcome: "not-executed", retry: "never" },
   );
 }
 
