@@ -53,7 +53,7 @@ export const RULES: Readonly<Record<Folder, Rule>> = {
   "raft/core": { imports: [] },
   "raft/runtime": { imports: ["raft/core"] },
   "raft/platform": { imports: ["raft/runtime"], node: true },
-  // Only for the async contexts.
+  // Only for the async contexts and the limit on warnings.
   "raft/machine": { imports: ["raft/platform"], node: true },
   raft: { imports: ["raft/machine"] },
   // Only for the check of option names.

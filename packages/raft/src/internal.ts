@@ -31,6 +31,7 @@ export { describeEvent, type EventLine, roleWord } from "./platform/log/event-li
 export { EventLog } from "./platform/log/event-log.js";
 export { emitWarning, WARNING_NAME } from "./platform/log/process-warning.js";
 export { RepeatedWarnings } from "./platform/log/repeated-warnings.js";
+export { WarningLimiter } from "./platform/log/warning-limiter.js";
 export { bound, capture, detached, emptyContextReady, isOwnScope } from "./platform/process/async-context.js";
 export { timersStayFrozen, waitInRealTime } from "./platform/process/fake-timers.js";
 export { freeBuffer } from "./platform/process/free-buffer.js";
@@ -39,7 +40,6 @@ export { TIME } from "./platform/process/time-option.js";
 export { isLocalhost, isLoopback, listenOptions } from "./platform/tcp/address.js";
 export { rotatingLookup } from "./platform/tcp/dial.js";
 export { isLoopbackByName } from "./platform/tcp/loopback-name.js";
-export { WarningLimiter } from "./platform/tcp/warnings.js";
 export { NO_CERTIFICATE, TlsAcceptor } from "./platform/tls/acceptor.js";
 export { REPEATS_VERIFICATION } from "./platform/tls/chain.js";
 export { TlsCredentials } from "./platform/tls/credentials.js";

@@ -1,6 +1,7 @@
 /** The real clock, based on Node's timers and CLOCK_MONOTONIC, which keeps advancing while the process is paused. */
 import { performance } from "node:perf_hooks";
 import type { Clock, TimerHandle } from "../runtime/ports.js";
+import { clearTimeout, setImmediate, setTimeout } from "./process/fake-timers.js";
 
 /** Node's timers are limited to 2^31 - 1 milliseconds, so a longer timer is rearmed at this interval. */
 const MAX_TIMER_MS = 2_000_000_000;

@@ -26,3 +26,15 @@ it("the first warning of a kind is logged at once, and the most severe repeat af
   expect(reported).toEqual(["was held up for 220 ms"]);
   expect(vi.getTimerCount()).toBe(0);
 });
+
+it("at the limit of 10,000 kinds, the oldest kind is reported early and forgotten", () => {
+  const reported: string[] = [];
+  const warnings = new RepeatedWarnings(({ text }) => reported.push(text));
+  const sayKind = (index: number): void => warnings.say({ level: "warning", text: String.fromCodePoint(0x4e00 + index) });
+  for (const ms of [200, 300]) warnings.say(late(ms));
+  for (let index = 1; index < 10_000; index++) sayKind(index);
+  expect(reported.splice(0)).toHaveLength(10_000);
+  sayKind(0);
+  expect(reported).toEqual(["was held up for 300 ms", "\u4e00"]);
+  expect(vi.getTimerCount()).toBe(10_000);
+});

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
+import { WarningLimiter } from "../../src/platform/log/warning-limiter.js";
 import { connectionErrorText, formatAddress, isRefusal, listenErrorText, parseAddress } from "../../src/platform/tcp/address.js";
 import { joinFrames } from "../../src/platform/tcp/frames.js";
-import { WarningLimiter } from "../../src/platform/tcp/warnings.js";
 import { FrameDecoder } from "../../src/runtime/wire/frame.js";
 
 describe("addresses", () => {

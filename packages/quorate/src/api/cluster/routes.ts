@@ -10,7 +10,7 @@ import { add, Call, changeError, promote, remove, update } from "./changes.js";
 import { describeMember, knownAttributes, type MemberList, memberList, publishedIn } from "./members.js";
 
 export function clusterRoutes(backendNow: () => Backend, warn: (message: string) => void): RpcEndpoint[] {
-  const limiter = new WarningLimiter(() => performance.now());
+  const limiter = new WarningLimiter();
   const warnOnce = (message: string): void => {
     if (limiter.allow(message)) warn(message);
   };

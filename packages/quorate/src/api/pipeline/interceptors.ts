@@ -12,7 +12,7 @@ import { type Endpoint, type Interceptor, withCheck, withErrorMapper } from "./p
  * stack. Clients can repeat a call at any rate, so the same error of the same endpoint is logged at most once a minute.
  */
 export function logUnexpectedErrors(warn: (message: string) => void): Interceptor {
-  const limiter = new WarningLimiter(() => performance.now());
+  const limiter = new WarningLimiter();
   return (endpoint) =>
     withErrorMapper(endpoint, (error, { path, parent }) => {
       // The error of an inner call is logged when it fails the outer request.

@@ -44,7 +44,7 @@ export function guardOf(
   warn: (message: string) => void,
   { host, refusedForMs = REFUSED_FOR_MS }: GuardOptions = {},
 ): Guard {
-  const limiter = new WarningLimiter(() => performance.now());
+  const limiter = new WarningLimiter();
   const log = (socket: Socket, what: string): void => {
     const caller = (socket.remoteAddress ?? "an unknown address").replace(/^::ffff:/, "");
     if (limiter.allow(`${caller} ${what}`)) warn(`a client at ${caller} ${what}`);

@@ -50,7 +50,7 @@ export class ConnectionLimit {
   /** Connections that were closed unserved because of the limit. */
   rejected = 0;
   readonly #warn: (message: string) => void;
-  readonly #warnings = new WarningLimiter(() => performance.now());
+  readonly #warnings = new WarningLimiter();
   readonly #admitted = new Set<Duplex>();
   /** Oldest first. */
   readonly #reserved = new Set<Duplex>();

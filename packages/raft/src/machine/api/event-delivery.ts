@@ -6,6 +6,7 @@
 import { setMaxListeners } from "node:events";
 import { isRecord } from "../../core/option-names.js";
 import { emitWarning } from "../../platform/log/process-warning.js";
+import { WarningLimiter } from "../../platform/log/warning-limiter.js";
 import { detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { pendingMigration } from "../../runtime/api/executor.js";
@@ -21,7 +22,6 @@ import { encodeAcknowledgement } from "../versioned/entries.js";
 import { describeFailure } from "../versioned/location.js";
 import { keyOf, nameOf, pendingEvent } from "../versioned/pending.js";
 import type { EventContext, EventHandling, HandleOptions } from "../versioned/types.js";
-import { WarningLimit } from "../versioned/warning-limit.js";
 import { type Delivery, EventQueue } from "./event-queue.js";
 import { backgroundOf, type Timing } from "./timing.js";
 import { ChangeFeed, type WatchedNode } from "./watch.js";
@@ -343,12 +343,12 @@ function checkOptions(options: HandleOptions, defaultOnError: OnError): Required
 }
 
 function warnOfFailures(handlers: ReadonlyMap<string, EventHandler>, warn: (message: string) => void): OnError {
-  const limit = new WarningLimit(warn);
-  return (error, { name, key }) =>
-    limit.report(
-      handlers.has(name) ? name : null,
-      `the event ${name} (${key}) will be retried, because its handler failed: ${describeFailure(error)}`,
-    );
+  const limiter = new WarningLimiter(() => Date.now());
+  return (error, { name, key }) => {
+    const message = `the event ${name} (${key}) will be retried, because its handler failed: ${describeFailure(error)}`;
+    const text = limiter.admit(handlers.has(name) ? name : null, message);
+    if (text !== null) warn(text);
+  };
 }
 
 /** Null on a member that is ahead, because its handlers were written for the events as the migration leaves them. */

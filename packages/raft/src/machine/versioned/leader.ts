@@ -5,6 +5,7 @@
  * entry that set it is applied, and timers with later deadlines wait for it.
  */
 import { invariant } from "../../core/invariants.js";
+import { WarningLimiter } from "../../platform/log/warning-limiter.js";
 import { type Batch, type LeaderContext, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
@@ -27,7 +28,6 @@ import { Pipeline } from "./pipeline.js";
 import { cut, stepRecords } from "./snapshot.js";
 import { StagedBacklog } from "./staged-backlog.js";
 import { TimerQueue } from "./timer-queue.js";
-import { WarningLimit } from "./warning-limit.js";
 
 /** The machine's own entries in one batch are limited, so that commands and heartbeats get their turn. */
 const OWN_COMMANDS = 1024;
@@ -59,7 +59,7 @@ export class Leader implements MachineLeader {
   #timerFailure: { readonly id: number; readonly message: string } | null = null;
   /** Holds nothing but this log's entries, because one retained entry keeps a whole buffer alive. */
   readonly #arena = new PayloadArena();
-  readonly #warnings: WarningLimit;
+  readonly #warnings = new WarningLimiter(() => Date.now());
   readonly #keys: LeaderKeys;
 
   constructor(applied: Applied, context: LeaderContext) {
@@ -67,7 +67,6 @@ export class Leader implements MachineLeader {
     this.#context = context;
     this.#timers = new TimerQueue(applied.timers);
     this.#keys = new LeaderKeys(applied, context.now ?? (() => Date.now()));
-    this.#warnings = new WarningLimit((message) => context.warn(message));
   }
 
   idleMs(isAhead = false): number {
@@ -331,7 +330,9 @@ export class Leader implements MachineLeader {
   }
 
   #warn(name: string, message: string): void {
-    this.#warnings.report(this.#applied.definition.commands.has(name) ? name : null, message);
+    // Unknown names share one key, so that they cannot crowd out the commands.
+    const text = this.#warnings.admit(this.#applied.definition.commands.has(name) ? name : null, message);
+    if (text !== null) this.#context.warn(text);
   }
 
   /** A command usually fails after a deploy because it expects a field that the state does not have. */

@@ -3,6 +3,8 @@ import { detached } from "../process/async-context.js";
 import type { EventLine } from "./event-lines.js";
 
 const EVERY_MS = 60_000;
+/** A kind can contain a name, such as a group's. At this limit, the oldest kind is reported early and forgotten. */
+const MAX_KINDS = 10_000;
 
 interface Held<Line> {
   readonly timer: NodeJS.Timeout;
@@ -29,6 +31,8 @@ export class RepeatedWarnings<Line extends EventLine = EventLine> {
     const kind = line.text.replaceAll(/\d+/g, "#");
     const held = this.#held.get(kind);
     if (held === undefined) {
+      const [oldest] = this.#held.keys();
+      if (oldest !== undefined && this.#held.size >= MAX_KINDS) this.#end(oldest);
       this.#write(line);
       const timer = detached(() => setInterval(() => this.#flushHeld(kind), EVERY_MS).unref());
       this.#held.set(kind, { timer, line: null, count: 0 });
@@ -40,10 +44,7 @@ export class RepeatedWarnings<Line extends EventLine = EventLine> {
 
   /** Prints the suppressed warnings. */
   close(): void {
-    for (const kind of [...this.#held.keys()]) {
-      this.#flushHeld(kind);
-      this.#forget(kind);
-    }
+    for (const kind of [...this.#held.keys()]) this.#end(kind);
   }
 
   #flushHeld(kind: string): void {
@@ -53,6 +54,11 @@ export class RepeatedWarnings<Line extends EventLine = EventLine> {
     this.#write(count === 1 ? line : { ...line, text: `${line.text} (${count} similar warnings since the last report)` });
     held.line = null;
     held.count = 0;
+  }
+
+  #end(kind: string): void {
+    this.#flushHeld(kind);
+    this.#forget(kind);
   }
 
   #forget(kind: string): void {

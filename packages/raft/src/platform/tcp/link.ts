@@ -20,7 +20,7 @@ import {
   encodeOpening,
   HandshakeReader,
 } from "../../runtime/wire/handshake.js";
-
+import { clearTimeout, setImmediate, setTimeout } from "../process/fake-timers.js";
 import { HANDSHAKE_CUT, NO_TLS } from "../tls/error-texts.js";
 import type { PeerSecurity } from "../tls/peer-security.js";
 import { whenCaWithdrawn } from "../tls/withdrawal.js";

@@ -12,7 +12,8 @@ import { randomBytes } from "node:crypto";
 import type { Channel, Occupant, PeerAddress, PeerHello, Transport, TransportHandler } from "../../runtime/ports.js";
 import { ProbeRefused } from "../../runtime/ports.js";
 import { decodeIdentity, IDENTIFY } from "../../runtime/wire/handshake.js";
-
+import { WarningLimiter } from "../log/warning-limiter.js";
+import { setTimeout } from "../process/fake-timers.js";
 import { freeBuffer } from "../process/free-buffer.js";
 import { type PeerSecurity, peerSecurityOf } from "../tls/peer-security.js";
 import { Exposure } from "./exposure.js";
@@ -20,7 +21,6 @@ import { hasRestarted, TcpLink } from "./link.js";
 import { checkListening, TcpListener } from "./listener.js";
 import { DEFAULT_SETTINGS, type TcpContext, type TcpSettings, type TcpTransportOptions } from "./options.js";
 import { sendProbe } from "./probe.js";
-import { WarningLimiter } from "./warnings.js";
 
 export type { TcpTransportOptions } from "./options.js";
 
@@ -45,7 +45,7 @@ export class TcpTransport implements Transport {
   readonly #exposure: Exposure;
   readonly #founders: readonly string[];
   #stopWatchingTls: () => void = () => undefined;
-  readonly #limiter = new WarningLimiter(() => performance.now());
+  readonly #limiter = new WarningLimiter();
   /** The peers to dial once the node is listening. */
   #wanted: readonly PeerAddress[] = [];
   readonly #peers = new Map<string, Peer>();

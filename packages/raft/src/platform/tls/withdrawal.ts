@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-
+import { clearTimeout, setImmediate, setTimeout } from "../process/fake-timers.js";
 import { isAmong, linkedCertificates, mayHaveIssued } from "./chain.js";
 
 /** Time for calls in progress to finish, and for peers to reconnect. With two polls of the CA file, the total is below 10 s. */
