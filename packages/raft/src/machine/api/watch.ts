@@ -70,9 +70,7 @@ export class ChangeFeed {
   }
 
   static of(node: WatchedNode): ChangeFeed {
-    const feed = ChangeFeed.#feeds.get(node) ?? new ChangeFeed(backgroundOf(node));
-    ChangeFeed.#feeds.set(node, feed);
-    return feed;
+    return ChangeFeed.#feeds.getOrInsertComputed(node, () => new ChangeFeed(backgroundOf(node)));
   }
 
   /** Whether the node led when `count` last grew. If that has changed since, `wait` resolves promptly. */

@@ -94,8 +94,7 @@ class Copier {
       const collection = container as unknown[] | Map<unknown, unknown> | Set<unknown>;
       return { size: Array.isArray(collection) ? collection.length : collection.size, entries: collection.entries() };
     }
-    const keys = this.#keys.get(container) ?? Object.keys(container);
-    this.#keys.set(container, keys);
+    const keys = this.#keys.getOrInsertComputed(container, Object.keys);
     return { size: keys.length, entries: entriesAt(container, keys) };
   }
 

@@ -105,8 +105,7 @@ export class Autopilot {
 
   #observe(id: MemberId, now: Micros, requiredIndex: Index): MemberHealth {
     const { raft, electionMicros } = this.#parts;
-    const history = this.#histories.get(id) ?? { zone: "", healthySince: null, silentSince: null, leaving: null };
-    this.#histories.set(id, history);
+    const history = this.#histories.getOrInsert(id, { zone: "", healthySince: null, silentSince: null, leaving: null });
     history.zone = this.#parts.zoneOf(id) ?? history.zone;
     if (history.leaving !== null && now - history.leaving.renewedAt > NOTICE_TIMEOUTS * electionMicros) history.leaving = null;
 

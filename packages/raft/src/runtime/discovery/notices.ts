@@ -32,8 +32,7 @@ export class Notices {
     const now = this.#clock.now();
     const graceMicros = GRACE_TIMEOUTS * this.#electionMicros;
     for (const { type, message } of current) {
-      const condition = this.#conditions.get(type) ?? { since: now, logged: null };
-      this.#conditions.set(type, condition);
+      const condition = this.#conditions.getOrInsert(type, { since: now, logged: null });
       const { since, logged } = condition;
       const level = type === "secondCluster" || type === "copiedDirectory" ? "error" : "warn";
       // Running with fewer replicas can be intentional, so that warning is not repeated.

@@ -33,7 +33,7 @@ export interface Facts {
 /** `refuse` fails the commands with the reason, and `wait` keeps them waiting. */
 export type Decision = "transfer" | "migrate" | "refuse" | "wait";
 
-export function decideSuccession(facts: Facts): Decision {
+function decideSuccession(facts: Facts): Decision {
   const { canMigrate, hasSuccessor, expectsSuccessor, isQuorumAhead, failedTransfers, hasJustFailed } = facts;
   // Commands wait during a transfer, so the pause lets their callers learn what is wrong.
   if (!canMigrate) return hasSuccessor && !hasJustFailed ? "transfer" : "refuse";

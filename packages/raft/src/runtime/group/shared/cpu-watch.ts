@@ -8,7 +8,7 @@ import type { Micros } from "../../../core/types.js";
 const SHORTAGE_TIMEOUTS = 2;
 const MAX_TIMEOUTS = 5;
 
-export const SHORT_OF_CPU =
+const SHORT_OF_CPU =
   "this host is short of CPU time, and is running behind. Unless it is still opening its groups, raise its CPU limit, move other work off its event loop, or give it fewer groups or calls (docs/guides/hosts.md)";
 
 export class CpuWatch {
