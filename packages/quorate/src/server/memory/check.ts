@@ -2,7 +2,6 @@
  * Refuses to open data that does not fit into the node's memory. Otherwise the system would kill the process at every start,
  * without an explanation.
  */
-
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { notExecuted } from "@quorate/raft/internal";

@@ -1,5 +1,4 @@
 /** Inspects and repairs a running versioned machine through a node's public API. */
-
 import { randomUUID } from "node:crypto";
 import { bound } from "../../platform/process/async-context.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";

@@ -1,5 +1,4 @@
 /** Builds a typed state machine from an initial state and a set of functions. */
-
 import { conflictingOptions, invalid, shown } from "../../runtime/api/given-options.js";
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { MAX_QUERY_BYTES, NAMED_CALLS } from "../../runtime/api/named-calls.js";

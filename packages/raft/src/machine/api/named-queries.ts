@@ -1,5 +1,4 @@
 /** Implements `at` and `watchQuery`. Through a node, a query takes the same encoded form as through a route, so that both behave alike. */
-
 import { detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";

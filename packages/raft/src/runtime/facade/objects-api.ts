@@ -1,5 +1,4 @@
 /** Builds `host.objects`. The host provides a `KindPort` for each kind, and the kind's definition adds the typed calls. */
-
 import { shown } from "../api/given-options.js";
 import type { RaftNode } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";

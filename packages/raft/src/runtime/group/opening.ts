@@ -1,5 +1,4 @@
 /** Takes a group from its stored data to the callback of `open`, which lifecycle.ts holds meanwhile. */
-
 import { InvariantViolation } from "../../core/invariants.js";
 import { asOpeningError } from "../api/given-options.js";
 import type { StateMachine } from "../api/state-machine.js";

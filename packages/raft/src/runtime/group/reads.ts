@@ -5,7 +5,6 @@
  * A response serves the reads that were waiting when its request was sent, and no others: a later read may have begun after the
  * leader chose the index. A request that may be lost is therefore followed by another, but stays valid (rule: slow is not dead).
  */
-
 import type { Index, Micros } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
 import { describeOverrun, type Overrun, type Stopwatch } from "../api/time-limit.js";

@@ -252,8 +252,12 @@ export const EXACTLY_ONCE: readonly Mutant[] = [
     {
       id: "ND04",
       title: "a command whose index is covered by an installed snapshot is reported as not executed",
-      find: '{ outcome: "unknown", retry: "now" },',
-      replace: '{ outcome: "not-executed", retry: "now" },',
+      find: `unknownOutcome(
+          "resultUnavailable",
+          \`this node received index \${proposal.index} in a snapshot, so it is unknown whether this command was executed\`,`,
+      replace: `notExecuted(
+          "resultUnavailable",
+          \`this node received index \${proposal.index} in a snapshot, so it is unknown whether this command was executed\`, { retry: "now" },`,
     },
     {
       id: "OV01",

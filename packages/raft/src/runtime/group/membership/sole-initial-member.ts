@@ -8,7 +8,6 @@
  * The leader decides, also for a change that another member forwards. The core knows nothing of `force` or of this refusal, so
  * they travel as notes.
  */
-
 import { changed, type MembershipChange } from "../../../core/membership/membership-change.js";
 import type { ChangeRequest } from "../../../core/message.js";
 import type { Raft } from "../../../core/raft.js";

@@ -4,7 +4,6 @@
  * The log does not say which code has written it. But if it reaches back to an older snapshot, or to its beginning, unchanged commands
  * must lead from there to the newest snapshot.
  */
-
 import type { SnapshotMetadata } from "../../../core/output.js";
 import { executorOf } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
