@@ -20,6 +20,8 @@ export {
   type GroupsFailed,
   type ListedGroup,
   type MembershipMethod,
+  type NodeMethods,
+  type SocketMethods,
 } from "./platform/control/protocol.js";
 export { ControlCall, callNode } from "./platform/control/service.js";
 export { dialAt, type LocalListener, listenAt } from "./platform/control/socket-file.js";

@@ -1,14 +1,34 @@
 /** Calls to the local socket of a node, replica or host. They reject with the member's RaftError, or with a CallError. */
-import { type ControlReply, type ControlRequest, type Description, MAX_CONTROL_CONNECTIONS } from "@quorate/raft/internal";
+import {
+  type ControlReply,
+  type ControlRequest,
+  type Description,
+  MAX_CONTROL_CONNECTIONS,
+  type SocketMethods,
+} from "@quorate/raft/internal";
 import { CallCode, CallError } from "../../client/index.js";
 import { attach, RunsCustomMachine } from "../../embedded/attach.js";
 import { errorFromData } from "../../embedded/control/protocol.js";
 import type { SocketName } from "../../embedded/local-socket.js";
 import { usage } from "../failure.js";
+import { unreachable } from "./call-failure.js";
 import type { Connection } from "./connection.js";
 import { lines } from "./lines.js";
 
 const CLOSED = `the member closed the connection, because it has stopped, has no free file descriptors, already serves ${MAX_CONTROL_CONNECTIONS} commands, or waited too long for this one: try again`;
+/** The member enforces the timeout of a call. The longer local timeout only guards against an unresponsive process. */
+export const GRACE_MS = 3000;
+const NO_SILENCE_LIMIT = 0;
+
+type Method = keyof SocketMethods;
+type OnItem = (reply: ControlReply) => void;
+
+/** Like `NodeClient.find`, for a command that fails if it cannot reach the member. */
+export function findNode(connection: Omit<Connection, "endpoints">): Promise<NodeClient | null> {
+  return NodeClient.find(connection, "http").catch((error: unknown) => {
+    throw unreachable(error, connection.directory);
+  });
+}
 
 export class NodeClient {
   readonly #directory: string;
@@ -36,13 +56,13 @@ export class NodeClient {
     );
   }
 
-  async describe(timeoutMs: number): Promise<Description> {
-    return (await this.call({ method: "describe" }, timeoutMs)) as Description;
+  describe(timeoutMs: number): Promise<Description> {
+    return this.call({ method: "describe" }, timeoutMs);
   }
 
   /** Like `describe`, but a host also finds the voters of the groups that run elsewhere. */
-  async survey(timeoutMs: number): Promise<Description> {
-    return (await this.call({ method: "describe", args: [Math.ceil((timeoutMs * 2) / 3)] }, timeoutMs)) as Description;
+  survey(timeoutMs: number): Promise<Description> {
+    return this.call({ method: "describe", args: [Math.ceil((timeoutMs * 2) / 3)] }, timeoutMs);
   }
 
   /** On a host without a replica of the client's group, this says where the group runs. Otherwise it resolves with null. */
@@ -62,17 +82,27 @@ export class NodeClient {
       if (typeof item === "string") yield Buffer.from(item, "base64");
   }
 
+  /** A call that the member ends after `options.timeoutMs`. Without that option, it waits for as long as the member needs. */
+  run<Name extends Method>(request: ControlRequest<Name>, onItem?: OnItem): Promise<SocketMethods[Name]> {
+    const { timeoutMs }: { readonly timeoutMs?: number } = request.options ?? {};
+    return this.call(request, timeoutMs === undefined ? NO_SILENCE_LIMIT : timeoutMs + GRACE_MS, onItem);
+  }
+
   /** Resolves with the result of the call. */
-  async call(request: ControlRequest, silenceMs: number, onItem?: (reply: ControlReply) => void): Promise<unknown> {
+  async call<Name extends Method>(
+    request: ControlRequest<Name>,
+    silenceMs: number,
+    onItem?: OnItem,
+  ): Promise<SocketMethods[Name]> {
     let result: unknown;
     for await (const reply of this.#replies(request, silenceMs)) {
       if (reply.item === undefined) result = reply.result;
       else onItem?.(reply);
     }
-    return result;
+    return result as SocketMethods[Name];
   }
 
-  async *#replies(request: ControlRequest, silenceMs: number): AsyncGenerator<ControlReply> {
+  async *#replies(request: ControlRequest<Method>, silenceMs: number): AsyncGenerator<ControlReply> {
     for await (const line of lines(this.#response(request, silenceMs))) {
       const reply = JSON.parse(line) as ControlReply;
       if (reply.error !== undefined) throw errorFromData(reply.error);

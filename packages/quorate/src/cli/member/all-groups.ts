@@ -3,8 +3,7 @@
  * so repeating it continues where it was interrupted.
  */
 import type { WantedMemberChange } from "../../server/http/members/protocol.js";
-import { describeCallFailure } from "../calls/call-failure.js";
-import { noEndpoint } from "../calls/channels.js";
+import { unreachable } from "../calls/call-failure.js";
 import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
 import { printableJson } from "../output/table.js";
@@ -12,6 +11,7 @@ import { jsonOf, type Report, renderOutcome, renderReport } from "./all-groups-v
 import { type Evacuation, GroupReplacement, notChanged, type Outcome, type RunChange } from "./group-replacement.js";
 import { checkedHost, type HostSurvey, SpareHosts } from "./new-hosts.js";
 import type { MemberSettings } from "./settings.js";
+import type { Output } from "./view.js";
 
 /** Each change can send a snapshot to the new host. */
 const CONCURRENCY = 4;
@@ -19,7 +19,6 @@ const CONCURRENCY = 4;
 const PASSES = 2;
 
 type Replacement = Extract<WantedMemberChange, { readonly kind: "replace" }>;
-type Output = { readonly print: (line: string) => void; readonly redraw: ((line: string) => void) | null };
 type Groups = HostSurvey["groups"];
 
 export async function replaceInAllGroups(
@@ -145,7 +144,7 @@ async function surveyHost(settings: MemberSettings): Promise<HostSurvey> {
   const description = await NodeClient.find(host, "http")
     .then((node) => node?.survey(settings.timeoutMs))
     .catch((error: unknown) => {
-      throw noEndpoint(settings, `${settings.directory}: ${describeCallFailure(error)}`);
+      throw unreachable(error, settings.directory);
     });
   if (description?.groups === undefined)
     throw usage("only a host has groups: remove --all-groups, or pass the directory of a host with --data");

@@ -7,9 +7,8 @@
 
 import { printable } from "@quorate/raft/internal";
 import type { ChangeProgress, MembersView, WantedMemberChange } from "../../server/http/members/protocol.js";
-import { describeCallFailure } from "../calls/call-failure.js";
 import { noEndpoint } from "../calls/channels.js";
-import { NodeClient } from "../calls/node-client.js";
+import { findNode, NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import { printableJson } from "../output/table.js";
 import { MemberAccess } from "./access.js";
@@ -20,12 +19,9 @@ import { rebuild } from "./rebuild.js";
 import { addressesIn, type ChangeEnd, type Found, type MemberRequests, storeRequests } from "./requests.js";
 import { retire } from "./retire.js";
 import type { MemberSettings } from "./settings.js";
-import { isDone, obstaclesIn, renderDone, renderMembers, renderProgress, stageOf } from "./view.js";
+import { isDone, type Output, obstaclesIn, renderDone, renderMembers, renderProgress, stageOf } from "./view.js";
 
-export interface MemberHost {
-  readonly print: (line: string) => void;
-  /** Overwrites the current line. Null if the output is not a terminal. */
-  readonly redraw: ((line: string) => void) | null;
+export interface MemberHost extends Output {
   readonly nowMs: () => number;
 }
 
@@ -66,9 +62,7 @@ async function listMembers(settings: MemberSettings, view: MembersView): Promise
 
 async function requestsFor(settings: MemberSettings): Promise<MemberRequests> {
   const { directory = "", force = false } = settings;
-  const node = await NodeClient.find(settings, "http").catch((error: unknown) => {
-    throw noEndpoint(settings, `${directory}: ${describeCallFailure(error)}`);
-  });
+  const node = await findNode(settings);
   return node === null ? storeRequests(new MemberAccess(settings), force === true) : nodeRequests(node, directory, { force });
 }
 

@@ -8,9 +8,6 @@ import type { NodeClient } from "../calls/node-client.js";
 import type { NewHost } from "./new-hosts.js";
 import type { MemberRequests } from "./requests.js";
 
-/** The node enforces the timeout of a change. The longer local timeout only guards against an unresponsive process. */
-export const GRACE_MS = 3000;
-
 export interface NodeChangeOptions extends Pick<ChangeOptions, "expectedIndex" | "force"> {
   /** A learner that a removal adds in the same configuration change. The node must report `replacesLearners`. */
   readonly newLearner?: NewHost;
@@ -30,9 +27,7 @@ export function nodeRequests(node: NodeClient, directory: string, { newLearner, 
     async change(_endpoint, change, timeoutMs, onProgress) {
       let isSent = false;
       const membership = remoteMembership((request) =>
-        node.call(request, timeoutMs + GRACE_MS, ({ item, peers = [] }) =>
-          onProgress(withSnapshots(item as MembershipProgress, peers)),
-        ),
+        node.run(request, ({ item, peers = [] }) => onProgress(withSnapshots(item as MembershipProgress, peers))),
       );
       try {
         const { status, peerTls } = await node.describe(timeoutMs);

@@ -3,6 +3,12 @@ import { printable } from "@quorate/raft/internal";
 import type { ChangeProgress, MembersView, MemberView, WantedMemberChange } from "../../server/http/members/protocol.js";
 import { alignColumns } from "../output/table.js";
 
+export interface Output {
+  readonly print: (line: string) => void;
+  /** Overwrites the current line. Null if the output is not a terminal. */
+  readonly redraw: ((line: string) => void) | null;
+}
+
 const HEADINGS = ["NAME", "ID", "ROLE", "PEERS AT", "CLIENTS AT", "LOG"] as const;
 
 export function renderMembers(view: MembersView): string[] {

@@ -4,12 +4,19 @@
  */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { BackupProgress, ClusterBackup, ClusterRestore, GroupFailure } from "@quorate/raft";
-import { type ControlReply, type ControlRequest, checkClusterBackup, type GroupsFailed, printable } from "@quorate/raft/internal";
+import type { BackupProgress, GroupFailure } from "@quorate/raft";
+import {
+  type ControlReply,
+  type ControlRequest,
+  checkClusterBackup,
+  type GroupsFailed,
+  printable,
+  type SocketMethods,
+} from "@quorate/raft/internal";
 import { hasLiveNode } from "../../embedded/attach.js";
+import { failureOf } from "../calls/call-failure.js";
 import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
-import { failureOf, NO_SILENCE_LIMIT } from "../member/retire.js";
 import { type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
 import { type OfflineHost, report } from "./host.js";
 import { megabytes, type ProgressDisplay, withProgress } from "./progress.js";
@@ -28,7 +35,7 @@ export async function backUpCluster(command: Command<"backup">, host: OfflineHos
       `the backup of all groups is a directory, so it cannot use ${keep === undefined ? "standard output" : "--keep"}: name a new directory, or add --group`,
     );
   const request = { method: "backupCluster", args: [resolve(file)], options: { local } } as const;
-  const result = await callHost<ClusterBackup>(directory, request, "repeat the command", host);
+  const result = await callHost(directory, request, "repeat the command", host);
   if ("failures" in result) return fail(command, result, host);
   report(host, command, [`${file}: saved ${countOf(result.groups)}, ${megabytes(result.bytes)}`], { directory: file, ...result });
   return 0;
@@ -47,7 +54,7 @@ export async function checkCluster(command: Command<"check">, host: OfflineHost)
 export async function restoreCluster(command: Command<"restoreCluster">, host: OfflineHost): Promise<ExitCode> {
   const { file, directory, force } = command;
   const request = { method: "restoreCluster", args: [resolve(file)], options: { force } } as const;
-  const result = await callHost<ClusterRestore>(directory, request, "repeat the command, through any host", host);
+  const result = await callHost(directory, request, "repeat the command, through any host", host);
   if ("failures" in result) return fail(command, result, host);
   const { groups, restored, removed, skipped } = result;
   const earlier = restored < groups ? `, of which an earlier run had restored ${groups - restored}` : "";
@@ -70,23 +77,17 @@ export async function restoreGroup(command: Command<"restoreGroup">, host: Offli
   const { group, file, directory, replace, force } = command;
   if (!existsSync(file)) throw new CommandFailure(`${file}: there is no such file or directory: check the path`);
   const request = { method: "restoreGroup", args: [group, resolve(file)], options: { replace, force } } as const;
-  const result = await callHost<{ readonly voters: readonly string[] }>(
-    directory,
-    request,
-    "the group is either unchanged or restored",
-    host,
-  );
-  if ("failures" in result) return fail(command, result, host);
+  const result = await callHost(directory, request, "the group is either unchanged or restored", host);
   report(host, command, [printable(`${group} has been restored, and runs on ${result.voters.join(", ")}`)], { group, ...result });
   return 0;
 }
 
-async function callHost<Result>(
+async function callHost<Method extends keyof SocketMethods>(
   directory: string,
-  request: ControlRequest,
+  request: ControlRequest<Method>,
   aftermath: string,
   host: OfflineHost,
-): Promise<Result | GroupsFailed> {
+): Promise<SocketMethods[Method]> {
   if (!(await hasLiveNode(directory)))
     throw new CommandFailure(
       `no host is running in ${directory}: start the hosts, and pass the data directory of one with --data (docs/guides/disaster.md)`,
@@ -105,8 +106,7 @@ async function callHost<Result>(
     };
     try {
       // An interruption throws in the callback, or else ends the process. Either closes the socket, which stops the host's call.
-      const call = new NodeClient(directory).call(request, NO_SILENCE_LIMIT, onItem);
-      return (await progress.unlessInterrupted(call)) as Result | GroupsFailed;
+      return await progress.unlessInterrupted(new NodeClient(directory).run(request, onItem));
     } catch (error) {
       throw failureOf(error, directory);
     }

@@ -3,15 +3,12 @@
 import { text } from "node:stream/consumers";
 import type { OutOfReach, PurgeResult } from "@quorate/raft";
 import { printable } from "@quorate/raft/internal";
-import { CallError } from "../../client/index.js";
 import { httpRequest } from "../../embedded/http-request.js";
 import { PURGE_PATH } from "../../server/http/local-protocol.js";
-import { describeCallFailure } from "../calls/call-failure.js";
+import { failureOf } from "../calls/call-failure.js";
 import { socketOf } from "../calls/channels.js";
-import { NodeClient } from "../calls/node-client.js";
+import { findNode, GRACE_MS } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
-import { GRACE_MS } from "../member/node-requests.js";
-import { failureOf } from "../member/retire.js";
 import { printableJson } from "../output/table.js";
 import type { PurgeSettings } from "./command.js";
 
@@ -20,15 +17,11 @@ const EXPECTED: readonly OutOfReach["kind"][] = ["database", "session"];
 
 export async function purge(settings: PurgeSettings, print: (line: string) => void): Promise<ExitCode> {
   const { directory, timeoutMs, json } = settings;
-  const node = await NodeClient.find(settings, "http").catch((error: unknown) => {
-    throw new CommandFailure(`${directory}: ${describeCallFailure(error)}`);
+  const node = await findNode(settings);
+  const call = node?.run({ method: "purge", options: { timeoutMs } }) ?? purgeStore(settings);
+  const result = await call.catch((error: unknown) => {
+    throw failureOf(error, directory, ". Repeat the command through any member");
   });
-  const call = node?.call({ method: "purge", options: { timeoutMs } }, timeoutMs + GRACE_MS) ?? purgeStore(settings);
-  const result = (await call.catch((error: unknown) => {
-    throw error instanceof CallError
-      ? new CommandFailure(`${directory}: ${describeCallFailure(error)}. Repeat the command through any member`)
-      : failureOf(error, directory);
-  })) as PurgeResult;
   const { members, outOfReach } = result;
   const lines = [
     `purged ${members.join(", ")}${outOfReach.length === 0 ? "" : ", but these may still hold deleted data:"}`,
@@ -39,10 +32,10 @@ export async function purge(settings: PurgeSettings, print: (line: string) => vo
   return outOfReach.every(({ kind }) => EXPECTED.includes(kind)) ? 0 : 1;
 }
 
-async function purgeStore({ directory, timeoutMs }: PurgeSettings): Promise<unknown> {
+async function purgeStore({ directory, timeoutMs }: PurgeSettings): Promise<PurgeResult> {
   const settings = { timeoutMs: timeoutMs + GRACE_MS, credentials: null, ...socketOf(directory, "http") };
   const { status, body } = await httpRequest(directory, `${PURGE_PATH}?timeoutMs=${timeoutMs}`, "{}", settings);
   const content = await text(body);
-  if (status === 200) return JSON.parse(content);
+  if (status === 200) return JSON.parse(content) as PurgeResult;
   throw new CommandFailure(status === 404 ? `the store in ${directory} runs a release that cannot purge: upgrade it` : content);
 }

@@ -1,6 +1,5 @@
 /** `quorate status`: asks each endpoint for its state, with calls that every etcd client uses, so it works with etcd too. */
 
-import type { NodeReadiness } from "@quorate/raft";
 import { Cluster } from "../../protocol/gen/cluster_pb.js";
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { describeCallFailure } from "../calls/call-failure.js";
@@ -39,7 +38,7 @@ async function askNode(settings: StatusSettings): Promise<NodeReport | Unreachab
     if (location !== null)
       return { endpoint, ready: false, reason: location, isElsewhere: true, ...(await node.describe(timeoutMs)) };
     // Without a quorum, the check takes all the time that it is given.
-    const readiness = (await node.call({ method: "readiness", args: [Math.ceil(timeoutMs / 3)] }, timeoutMs)) as NodeReadiness;
+    const readiness = await node.call({ method: "readiness", args: [Math.ceil(timeoutMs / 3)] }, timeoutMs);
     return { endpoint, ...readiness, ...(await node.survey(timeoutMs)) };
   } catch (error) {
     return { endpoint, why: describeCallFailure(error) };

@@ -12,6 +12,7 @@ import {
   encodeJson,
   errorFromData,
   type Report,
+  type StoreMethods,
 } from "./protocol.js";
 
 export const RECONNECT_MS = 20;
@@ -56,7 +57,7 @@ export class ControlClient {
 
   async metrics(): Promise<string> {
     try {
-      return (await this.call({ method: "metrics" })) as string;
+      return await this.call({ method: "metrics" });
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
       throw new StoreError(this.isClosed ? "closed" : "unavailable", error.message, { retry: error.retry, cause: error });
@@ -64,12 +65,16 @@ export class ControlClient {
   }
 
   /** Resolves with the result of the call. */
-  async call(request: ControlRequest, signal?: AbortSignalLike, onItem?: (item: never) => void): Promise<unknown> {
+  async call<Method extends keyof StoreMethods>(
+    request: ControlRequest<Method>,
+    signal?: AbortSignalLike,
+    onItem?: (item: never) => void,
+  ): Promise<StoreMethods[Method]> {
     for await (const { item, result } of this.replies(request, signal)) {
-      if (item === undefined) return result;
+      if (item === undefined) return result as StoreMethods[Method];
       onItem?.(item as never);
     }
-    return undefined;
+    return undefined as StoreMethods[Method];
   }
 
   /** Sends the request when the first reply is requested. Throws the member's error, or a RaftError if the connection fails. */

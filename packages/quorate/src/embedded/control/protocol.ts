@@ -6,6 +6,7 @@ import { type NodeStatus, RaftError, type RaftErrorCode } from "@quorate/raft";
 import {
   dataOfError,
   type ErrorData,
+  type NodeMethods,
   type ControlReply as NodeReply,
   type ControlRequest as NodeRequest,
 } from "@quorate/raft/internal";
@@ -15,8 +16,15 @@ import type { OptionDigests } from "../option-digests.js";
 
 export const CONTROL_PATH = "/quorate.Control/Call";
 
-/** `follow` sends a report at intervals and after changes. */
-export type ControlRequest = NodeRequest<"follow" | "metrics" | "events">;
+/** The methods that a store's member serves, with their results. */
+export interface StoreMethods extends NodeMethods {
+  /** Sends a report at intervals and after changes. */
+  follow: unknown;
+  events: unknown;
+  metrics: string;
+}
+
+export type ControlRequest<Method extends keyof StoreMethods = keyof StoreMethods> = NodeRequest<Method>;
 
 export interface ControlReply extends NodeReply {
   /** Accompanies a change, so that `node.status()` is never older than what the caller has just been told. */

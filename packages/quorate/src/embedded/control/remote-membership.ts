@@ -3,16 +3,16 @@ import type { ChangeOptions, Membership, MembershipResult } from "@quorate/raft"
 import { type ControlRequest, type MembershipMethod, optionsOf } from "@quorate/raft/internal";
 
 type Call = (
-  request: ControlRequest<never>,
+  request: ControlRequest<MembershipMethod>,
   signal: ChangeOptions["signal"],
   onProgress: ChangeOptions["onProgress"],
-) => Promise<unknown>;
+) => Promise<MembershipResult>;
 
 export function remoteMembership(call: Call): Membership {
   const change = async (method: MembershipMethod, args: unknown[], given?: ChangeOptions): Promise<MembershipResult> => {
     // The member cannot check these options: it never sees the first two, and JSON turns NaN into null.
     const { signal, onProgress, ...options } = optionsOf(method === "add" ? "membership.add" : "a membership change", given);
-    return (await call({ method, args, options }, signal, onProgress)) as MembershipResult;
+    return call({ method, args, options }, signal, onProgress);
   };
   return {
     add: (members, options) => change("add", [members], options),

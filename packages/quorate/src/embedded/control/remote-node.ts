@@ -1,6 +1,6 @@
 /** `store.node` for a member in another thread or process. */
 import { setTimeout } from "node:timers/promises";
-import type { NodeEvent, PurgeResult } from "@quorate/raft";
+import type { NodeEvent } from "@quorate/raft";
 import { interruptible, optionsOf } from "@quorate/raft/internal";
 import { notStartedError, type StoreNode } from "../member.js";
 import { type ControlClient, RECONNECT_MS } from "./client.js";
@@ -16,11 +16,11 @@ export function remoteNode(control: ControlClient): StoreNode {
     membership: remoteMembership((...args) => control.call(...args)),
     async transferLeadership(given) {
       const { signal, ...options } = optionsOf("transferLeadership", given);
-      return (await control.call({ method: "transferLeadership", options }, signal)) as string;
+      return control.call({ method: "transferLeadership", options }, signal);
     },
     async purge(given) {
       const { signal, ...options } = optionsOf("purge", given);
-      return (await control.call({ method: "purge", options }, signal)) as PurgeResult;
+      return control.call({ method: "purge", options }, signal);
     },
     // If the call fails, the member has stopped, and no longer leads either.
     stepDown: () => void control.call({ method: "stepDown" }).catch(() => undefined),

@@ -7,15 +7,12 @@
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { clearTimeout, setTimeout } from "node:timers";
-import { invalid, shown } from "../../runtime/api/given-options.js";
-import { optionsOf } from "../../runtime/api/node-call-options.js";
 import type { RaftNodeOptions } from "../../runtime/index.js";
 import type { Disk } from "../../runtime/ports.js";
 import type { WriteLog } from "../log/event-log.js";
-import { callForBackup } from "./backups.js";
 import { serveConnection } from "./connection.js";
-import { BACKUP_METHODS, CONTROL_SOCKET, type ControlRequest, type Description } from "./protocol.js";
-import { type ControlCall, callNode } from "./service.js";
+import { callMember } from "./methods.js";
+import { CONTROL_SOCKET } from "./protocol.js";
 import { type LocalListener, listenAt } from "./socket-file.js";
 import type { Target } from "./targets.js";
 
@@ -57,7 +54,7 @@ export class ControlSocket {
     const accept = (socket: Socket): void => {
       if (this.#locked === null || this.#connections.size >= MAX_CONTROL_CONNECTIONS) return void socket.destroy();
       this.#connections.add(socket.unref().on("close", () => this.#connections.delete(socket)));
-      serveConnection(socket, (request, call) => execute(targetOf(request.group), peerTls, request, call));
+      serveConnection(socket, (request, call) => callMember({ ...targetOf(request.group), peerTls }, request, call));
     };
     await this.#listen(accept, write);
   }
@@ -90,42 +87,4 @@ export class ControlSocket {
     this.#listener = null;
     for (const socket of this.#connections) socket.destroy();
   }
-}
-
-async function execute(
-  target: Target,
-  peerTls: Description["peerTls"],
-  request: ControlRequest,
-  call: ControlCall,
-): Promise<unknown> {
-  const { method, args } = request;
-  if (method === "describe") {
-    const description: Description = { status: target.node.status(), peerTls, replacesLearners: true };
-    return { ...description, ...(await target.details?.(Number(args?.[0] ?? 0))) } satisfies Description;
-  }
-  if (method === "readiness") return target.readiness(Number(args?.[0]));
-  if (method === "retire" || method === "cancelRetirement") {
-    if (target.host === undefined) throw invalid("only a host with many groups can be retired: use quorate member remove");
-    const onProgress = (item: unknown): void => call.offer({ item });
-    return target.host[method](String(args?.[0]), {
-      ...request.options,
-      signal: call.signal,
-      ...(method === "retire" && { onProgress }),
-    });
-  }
-  if (method === "rebuildReplica") {
-    if (target.host === undefined)
-      throw invalid("only a host with many groups can rebuild a replica: use quorate member replace");
-    return target.host.rebuildReplica(String(args?.[0]), String(args?.[1]), { ...request.options, signal: call.signal });
-  }
-  const backupMethod = BACKUP_METHODS.find((each) => each === method);
-  if (backupMethod !== undefined) return callForBackup(target.host, backupMethod, request, call);
-  if (method === "listGroups" || method === "showGroup") {
-    if (target.groups === undefined) throw invalid("this member is not a host, so it has no groups: use quorate status");
-    const options = optionsOf("list", { ...request.options, signal: call.signal });
-    return method === "listGroups" ? target.groups.list(options) : target.groups.show(String(args?.[0]), options);
-  }
-  return callNode(target.node, request, call, () =>
-    invalid(`the application's version of @quorate/raft does not support ${shown(method)}: upgrade it`),
-  );
 }

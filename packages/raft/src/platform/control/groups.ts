@@ -12,7 +12,7 @@ import { msUntil } from "../../runtime/process/abortable-call.js";
 import type { ListedGroup } from "./protocol.js";
 import { inSlices } from "./slices.js";
 
-export type GroupRequest = Pick<RouteOptions, "signal" | "timeoutMs">;
+type GroupRequest = Pick<RouteOptions, "signal" | "timeoutMs">;
 
 /** Wakes no group. */
 export async function listGroups(host: GroupHost<StateMachine>, { timeoutMs, signal }: GroupRequest): Promise<ListedGroup[]> {

@@ -3,14 +3,20 @@
  * member sends replies until the call is over. On the socket of a node, replica or host, each call is a connection, and each message
  * is a line. The store carries the same messages over gRPC, and adds methods of its own.
  *
+ * To add a method, declare it in `NodeMethods` or `SocketMethods`. The compiler then asks for its handler in service.ts or methods.ts.
+ *
  * The two ends can run different versions of Quorate and Node.js. Messages are therefore JSON, and may only gain fields.
  */
 import type { LeaderHint, Outcome, Retry } from "../../runtime/api/errors.js";
-import type { NodeStatus, PeerStatus } from "../../runtime/api/node.js";
+import type { MembershipResult, NodeReadiness, NodeStatus, PeerStatus } from "../../runtime/api/node.js";
+import type { PurgeResult } from "../../runtime/api/purge.js";
 import type { ErrorSubject } from "../../runtime/api/structured-error.js";
 import type { RaftHostStatus } from "../../runtime/facade/raft-host.js";
+import type { ClusterRestore } from "../../runtime/host/backups/backup-calls.js";
+import type { ClusterBackup } from "../../runtime/host/backups/cluster-backup.js";
 import type { GroupFailure } from "../../runtime/host/backups/manifest.js";
 import type { PlacementStatus } from "../../runtime/host/placement/status.js";
+import type { Inspection } from "../../runtime/host/routing/inspection.js";
 
 /**
  * The socket's name in the data directory. It has the one number that the directory lock never uses, so programs that skip
@@ -18,12 +24,32 @@ import type { PlacementStatus } from "../../runtime/host/placement/status.js";
  */
 export const CONTROL_SOCKET = "lock.0";
 
-export const MEMBERSHIP_METHODS = ["add", "remove", "replace", "promote", "demote", "readdress", "cancel", "wait"] as const;
-export type MembershipMethod = (typeof MEMBERSHIP_METHODS)[number];
+export type MembershipMethod = "add" | "remove" | "replace" | "promote" | "demote" | "readdress" | "cancel" | "wait";
 
-/** The first two are `host.backup` and `host.restore`. `restoreGroup` returns the group's `voters`. */
-export const BACKUP_METHODS = ["backupCluster", "restoreCluster", "cancelRestore", "restoreGroup"] as const;
-export type BackupMethod = (typeof BACKUP_METHODS)[number];
+/** The methods that every member serves, with their results. Each calls the node's method of the same name. */
+export interface NodeMethods extends Record<MembershipMethod, MembershipResult> {
+  backup: unknown;
+  purge: PurgeResult;
+  stepDown: unknown;
+  transferLeadership: string;
+}
+
+/** The methods on the socket of a node, replica or host. Only a host serves those after `readiness`. */
+export interface SocketMethods extends NodeMethods {
+  /** If it gets a timeout, a host also locates the groups of which it is not a member. */
+  describe: Description;
+  /** Takes a timeout. */
+  readiness: NodeReadiness;
+  listGroups: readonly ListedGroup[];
+  showGroup: Inspection;
+  retire: unknown;
+  cancelRetirement: unknown;
+  rebuildReplica: unknown;
+  backupCluster: ClusterBackup | GroupsFailed;
+  restoreCluster: ClusterRestore | GroupsFailed;
+  cancelRestore: unknown;
+  restoreGroup: { readonly voters: readonly string[] };
+}
 
 /** Takes the place of the result if some groups could not be handled, because an error carries no list. */
 export interface GroupsFailed {
@@ -31,22 +57,8 @@ export interface GroupsFailed {
   readonly failures: readonly GroupFailure[];
 }
 
-export interface ControlRequest<
-  Extra extends string =
-    | "describe"
-    | "readiness"
-    | "retire"
-    | "cancelRetirement"
-    | "rebuildReplica"
-    | "listGroups"
-    | "showGroup"
-    | BackupMethod,
-> {
-  /**
-   * `describe` returns a `Description`. If it gets a timeout, a host also locates the groups of which it is not a member. `readiness`
-   * takes a timeout too. `listGroups` returns `ListedGroup`s, and `showGroup` an `Inspection`. The others call the method of the same name, of the node or the host.
-   */
-  readonly method: "backup" | "purge" | "stepDown" | "transferLeadership" | MembershipMethod | Extra;
+export interface ControlRequest<Method extends string = string> {
+  readonly method: Method;
   /** The arguments before the options. */
   readonly args?: readonly unknown[];
   /** Without `signal` and `onProgress`. Canceling the call aborts the signal, and progress arrives as items. */

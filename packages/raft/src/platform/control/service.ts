@@ -1,6 +1,6 @@
 /** The calls of the control protocol that every member serves, on any framing. */
-import type { RaftNode } from "../../runtime/api/node.js";
-import { type ControlReply, type ControlRequest, MEMBERSHIP_METHODS } from "./protocol.js";
+import type { MembershipResult, RaftNode } from "../../runtime/api/node.js";
+import type { ControlReply, ControlRequest, MembershipMethod, NodeMethods } from "./protocol.js";
 
 /** The replies of one call, with backpressure. The framing calls `drained` and `ended`. */
 export class ControlCall<Reply extends ControlReply = ControlReply> {
@@ -53,27 +53,50 @@ export class ControlCall<Reply extends ControlReply = ControlReply> {
 
 export type ControlledNode = Pick<RaftNode, "status" | "membership" | "backup" | "purge" | "stepDown" | "transferLeadership">;
 
+/** A handler for each of `Methods`, which maps a method to its result. */
+export type Handlers<Methods, Target> = {
+  readonly [Method in keyof Methods]: (
+    target: Target,
+    request: ControlRequest,
+    call: ControlCall,
+  ) => Methods[Method] | Promise<Methods[Method]>;
+};
+
+const NODE_HANDLERS: Handlers<NodeMethods, ControlledNode> = {
+  backup: (node, { args = [] }, call) =>
+    call.sendAll(node.backup(...(args as Parameters<typeof node.backup>)), (chunk) => ({
+      item: Buffer.from(chunk).toString("base64"),
+    })),
+  purge: (node, { options }, { signal }) => node.purge({ ...options, signal }),
+  stepDown: (node) => node.stepDown(),
+  transferLeadership: (node, { options }, { signal }) => node.transferLeadership({ ...options, signal }),
+  add: change,
+  remove: change,
+  replace: change,
+  promote: change,
+  demote: change,
+  readdress: change,
+  cancel: change,
+  wait: change,
+};
+
+function change(
+  node: ControlledNode,
+  { method, args = [], options }: ControlRequest,
+  call: ControlCall,
+): Promise<MembershipResult> {
+  const onProgress = (item: unknown): void => call.offer({ item, peers: node.status().peers });
+  const all = [...args, { ...options, signal: call.signal, onProgress }];
+  return (node.membership[method as MembershipMethod] as (...args: readonly unknown[]) => Promise<MembershipResult>)(...all);
+}
+
 /** Resolves with the result of the call. `unsupported` creates the error for a method of a later release. */
 export async function callNode(
   node: ControlledNode,
-  { method, args = [], options }: ControlRequest<string>,
+  request: ControlRequest,
   call: ControlCall,
   unsupported: () => Error,
 ): Promise<unknown> {
-  const { signal } = call;
-  if (method === "backup")
-    return call.sendAll(node.backup(...(args as Parameters<typeof node.backup>)), (chunk) => ({
-      item: Buffer.from(chunk).toString("base64"),
-    }));
-  if (method === "purge") return node.purge({ ...options, signal });
-  if (method === "stepDown") return node.stepDown();
-  if (method === "transferLeadership") return node.transferLeadership({ ...options, signal });
-  const change = MEMBERSHIP_METHODS.find((each) => each === method);
-  if (change === undefined) throw unsupported();
-  const onProgress = (item: unknown): void => call.offer({ item, peers: node.status().peers });
-  return (node.membership[change] as (...args: readonly unknown[]) => Promise<unknown>)(...args, {
-    ...options,
-    signal,
-    onProgress,
-  });
+  if (!Object.hasOwn(NODE_HANDLERS, request.method)) throw unsupported();
+  return NODE_HANDLERS[request.method as keyof NodeMethods](node, request, call);
 }

@@ -9,7 +9,6 @@ import { listOf } from "../../runtime/host/host-view.js";
 import type { GroupRecord } from "../../runtime/host/lifecycle/group-files.js";
 import type { GroupLocation } from "../../runtime/host/locating/location.js";
 import { RaftError, type RaftNode, type StateMachine } from "../../runtime/index.js";
-import { type GroupRequest, listGroups, showGroup } from "./groups.js";
 import type { Description } from "./protocol.js";
 import type { ControlledNode } from "./service.js";
 import { inSlices } from "./slices.js";
@@ -25,12 +24,7 @@ export interface Target {
   readiness(timeoutMs: number): NodeReadiness | Promise<NodeReadiness>;
   details?(locateMs: number): Details | Promise<Details>;
   /** Only for a whole host. */
-  readonly host?: RaftHost;
-  /** Only for a whole host. */
-  readonly groups?: {
-    list(request: GroupRequest): Promise<unknown>;
-    show(name: string, request: GroupRequest): Promise<unknown>;
-  };
+  readonly host?: { readonly api: RaftHost; readonly inner: GroupHost<StateMachine> };
 }
 
 export function nodeTarget(node: RaftNode, group?: string): Target {
@@ -66,11 +60,7 @@ export function hostTarget(host: RaftHost, root: RaftNode, inner: GroupHost<Stat
     await new Promise<void>((decided) => inner.readiness.whenDecided(timeoutMs, decided));
     return host.readiness();
   };
-  const groups: Target["groups"] = {
-    list: (request) => listGroups(inner, request),
-    show: (name, request) => showGroup(inner, name, request),
-  };
-  return { node: { ...root, membership: host.membership, backup }, readiness, details, host, groups };
+  return { node: { ...root, membership: host.membership, backup }, readiness, details, host: { api: host, inner } };
 }
 
 async function describeGroups(host: RaftHost, inner: GroupHost<StateMachine>, locateMs: number): Promise<GroupDescription[]> {
