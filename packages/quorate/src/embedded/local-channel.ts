@@ -3,6 +3,7 @@
  * asynchronously (in a later microtask), so neither side is ever reentered.
  */
 import { detached } from "@quorate/raft/internal";
+import { joined } from "../api/pipeline/store-calls.js";
 import { messageOf } from "../client/basics/errors.js";
 import {
   CallCode,
@@ -125,10 +126,6 @@ export class LocalChannel implements Channel {
 /** Like `queueMicrotask`, which Jest's fake timers replace. */
 function soon(callback: () => void): void {
   void Promise.resolve().then(callback);
-}
-
-function joined(reply: Reply): Uint8Array {
-  return reply instanceof Uint8Array ? reply : Buffer.concat(reply);
 }
 
 /** Removes the prefix that etcd's clients need. It would confuse a program that embeds the store. */

@@ -3,7 +3,11 @@
  * majority can commit stays pending and blocks the cluster, so it should not be requested by mistake. A member that is down may
  * always leave, because no quorum depends on it.
  */
-import type { NodeStatus } from "@quorate/raft";
+import type { NodeStatus, PeerStatus } from "@quorate/raft";
+
+export type Connections = Pick<NodeStatus, "id" | "voters"> & {
+  readonly peers: readonly Pick<PeerStatus, "name" | "address" | "connected">[];
+};
 
 export interface Shortage {
   readonly staying: readonly string[];
@@ -13,16 +17,20 @@ export interface Shortage {
 }
 
 /** Returns null if a quorum remains. `coming` lists new voters, which count as up because they must catch up first. */
-export function shortageAfter(
-  { voters, peers, id }: NodeStatus,
-  leaving: readonly string[],
-  coming: readonly string[] = [],
-): Shortage | null {
-  const isUp = (name: string): boolean => name === id || peers.some((peer) => peer.name === name && peer.connected);
-  if (!leaving.some((name) => voters.includes(name) && isUp(name))) return null;
-  const old = voters.filter((name) => !leaving.includes(name));
+export function shortageAfter(node: NodeStatus, leaving: readonly string[], coming: readonly string[] = []): Shortage | null {
+  if (!leaving.some((name) => node.voters.includes(name) && isUp(node, name))) return null;
+  const old = node.voters.filter((name) => !leaving.includes(name));
   const staying = [...old, ...coming];
-  const up = [...old.filter(isUp), ...coming];
-  const needed = Math.floor(staying.length / 2) + 1;
+  const up = [...old.filter((name) => isUp(node, name)), ...coming];
+  const needed = quorumOf(staying.length);
   return up.length >= needed ? null : { staying, up, needed };
+}
+
+/** Whether the member is this node, or connected to it. */
+export function isUp({ id, peers }: Connections, name: string): boolean {
+  return name === id || peers.some((peer) => peer.name === name && peer.connected);
+}
+
+export function quorumOf(voters: number): number {
+  return Math.floor(voters / 2) + 1;
 }

@@ -4,13 +4,10 @@
  *
  * Source: mayAddMember and mayRemoveMember in etcd's server/etcdserver/server.go (3.7).
  */
-import type { NodeEvent, NodeStatus, PeerStatus } from "@quorate/raft";
+import type { NodeEvent } from "@quorate/raft";
+import { type Connections, isUp, quorumOf } from "./safety.js";
 
 const STABLE_AFTER_MS = 5000;
-
-type Cluster = Pick<NodeStatus, "id" | "voters"> & {
-  readonly peers: readonly Pick<PeerStatus, "name" | "address" | "connected">[];
-};
 
 export class StrictCheck {
   readonly #nowMs: () => number;
@@ -33,17 +30,17 @@ export class StrictCheck {
   }
 
   /** The new member counts as down. A single member may always get a second one. */
-  allowsAdding(cluster: Cluster): boolean {
+  allowsAdding(cluster: Connections): boolean {
     return cluster.voters.length === 1 || this.#stableVoters(cluster) >= quorumOf(cluster.voters.length + 1);
   }
 
   /** A learner, or a voter that is down, may always leave. */
-  allowsRemoving(cluster: Cluster, name: string): boolean {
+  allowsRemoving(cluster: Connections, name: string): boolean {
     if (!cluster.voters.includes(name) || !isUp(cluster, name)) return true;
     return this.#stableVoters(cluster) - 1 >= quorumOf(cluster.voters.length - 1);
   }
 
-  #stableVoters({ id, voters, peers }: Cluster): number {
+  #stableVoters({ id, voters, peers }: Connections): number {
     // A member that has just joined is dialed by its address, and its events carry that in place of its name.
     const sinceOf = (...names: readonly string[]): number =>
       Math.max(this.#watchingSince, ...names.map((name) => this.#connectedAt.get(name) ?? 0));
@@ -52,12 +49,4 @@ export class StrictCheck {
     );
     return voters.filter((voter) => voter === id || stable.some(({ name }) => name === voter)).length;
   }
-}
-
-function isUp({ id, peers }: Cluster, name: string): boolean {
-  return name === id || peers.some((peer) => peer.name === name && peer.connected);
-}
-
-function quorumOf(voters: number): number {
-  return Math.floor(voters / 2) + 1;
 }

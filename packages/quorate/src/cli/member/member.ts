@@ -197,12 +197,7 @@ class ChangeRun {
   /** Removes the members of a canceled change that never started. */
   #takeOff(names: readonly string[]): Promise<ExitCode> {
     const settings = { ...this.#settings, endpoints: [...this.#endpoints] };
-    return new ChangeRun(
-      settings,
-      { kind: "remove", names: [...names] },
-      { ...this.#host, print: this.#printEnd },
-      this.#requests,
-    ).run();
+    return new ChangeRun(settings, { kind: "remove", names }, { ...this.#host, print: this.#printEnd }, this.#requests).run();
   }
 
   #failure(sentence: string): CommandFailure {

@@ -1,5 +1,6 @@
 /** Chooses the host that each group moves to in `quorate member replace --all-groups`. */
 import type { Description } from "@quorate/raft/internal";
+import { isUp } from "../../api/cluster/safety.js";
 import type { WantedMemberChange } from "../../server/http/members/protocol.js";
 import { CommandFailure } from "../failure.js";
 
@@ -25,10 +26,9 @@ export function checkedHost({ status: { members, peers } }: HostSurvey, given: G
 export class SpareHosts {
   readonly #hosts: readonly { readonly host: NewHost; replicas: number }[];
 
-  constructor({ status: { id, members, peers, configuration }, groups }: HostSurvey) {
-    const isUp = (name: string): boolean => name === id || peers.some((peer) => peer.name === name && peer.connected);
-    this.#hosts = members
-      .filter(({ name }) => isUp(name) && configuration.staged?.remove.includes(name) !== true)
+  constructor({ status, groups }: HostSurvey) {
+    this.#hosts = status.members
+      .filter(({ name }) => isUp(status, name) && status.configuration.staged?.remove.includes(name) !== true)
       .map(({ name, address }) => ({
         host: { name, address },
         replicas: groups.filter(({ voters, learners = [] }) => voters.includes(name) || learners.includes(name)).length,

@@ -100,7 +100,7 @@ export function addChange(address: string, args: AddArgs): WantedMemberChange {
 
 export function namesChange(kind: "remove" | "promote" | "demote", names: readonly string[]): WantedMemberChange {
   for (const name of names) checkName("a name", name);
-  return { kind, names: [...names] };
+  return { kind, names };
 }
 
 export function replaceChange(args: ReplaceArgs): WantedMemberChange {

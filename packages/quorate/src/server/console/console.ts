@@ -9,6 +9,7 @@ import { type CallContext, metadataValue } from "../../transport/context.js";
 import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { type HttpRequest, type HttpResponse, jsonResponse } from "../../transport/http/route.js";
+import { parseRequest } from "../http/json-request.js";
 import { pageRoutes } from "../http/pages.js";
 import type { ServerOptions } from "../options/table.js";
 import * as actions from "./actions.js";
@@ -216,13 +217,7 @@ async function parse<Request>(request: HttpRequest, schema: z.ZodType<Request>, 
   const invalid = (message: string): GrpcError => new GrpcError(GrpcCode.INVALID_ARGUMENT, message);
   const body = await request.readBody(maxBytes);
   if (body === null) throw invalid(`the request body exceeds the limit of ${maxBytes} bytes`);
-  let value: unknown;
-  try {
-    value = JSON.parse(body);
-  } catch {
-    throw invalid("the request is not JSON");
-  }
-  const parsed = schema.safeParse(value);
-  if (!parsed.success) throw invalid(`invalid request: ${z.prettifyError(parsed.error).replaceAll(/\s*\n\s*/g, " ")}`);
-  return parsed.data;
+  const parsed = parseRequest(schema, body);
+  if ("problem" in parsed) throw invalid(parsed.problem);
+  return parsed.request;
 }

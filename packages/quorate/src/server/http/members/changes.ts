@@ -11,7 +11,7 @@ type PeerTls = { readonly optional?: boolean } | undefined;
 // ---- Members ----
 
 /** `urls` returns the client URLs of a member. */
-export function viewOf(node: NodeStatus, peerTls: PeerTls, urls = (_id: bigint): string[] => []): MembersView {
+export function viewOf(node: NodeStatus, peerTls: PeerTls, urls = (_id: bigint): readonly string[] => []): MembersView {
   const led = node.members.find(({ name }) => name === node.leader?.name);
   return {
     clusterId: node.clusterId.slice(0, 16),
@@ -32,18 +32,9 @@ export function viewOf(node: NodeStatus, peerTls: PeerTls, urls = (_id: bigint):
       leader: member.name === node.leader?.name,
       ...linkTo(node, member.name),
     })),
-    configuration: {
-      ...node.configuration,
-      staged: node.configuration.staged === null ? null : copied(node.configuration.staged),
-    },
+    configuration: node.configuration,
   };
 }
-
-const copied = ({ promote, remove, demote }: NonNullable<NodeStatus["configuration"]["staged"]>) => ({
-  promote: [...promote],
-  remove: [...remove],
-  demote: [...demote],
-});
 
 function linkTo(node: NodeStatus, name: string): Pick<MemberView, "connected" | "dialFailure" | "matchIndex"> {
   if (name === node.id) return { connected: true, matchIndex: node.role === "leader" ? node.lastLogIndex : null };
@@ -90,8 +81,8 @@ export function withSnapshots(
 ): ChangeProgress {
   return {
     ...progress,
-    waitingFor: [...waitingFor],
-    obstacles: [...obstacles],
+    waitingFor,
+    obstacles,
     catchingUp: catchingUp
       .filter(({ name }) => !waitingFor.includes(name))
       .map((each) => ({

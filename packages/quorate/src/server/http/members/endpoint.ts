@@ -1,6 +1,5 @@
 /** The server side of protocol.ts: lists the members, and streams the progress of a membership change. */
 import { RaftError } from "@quorate/raft";
-import { z } from "zod";
 import { type Backend, knownAttributes, PEER_TLS_FLAGS } from "../../../api/index.js";
 import { type CallContext, type Metadata, metadataValue } from "../../../transport/context.js";
 import {
@@ -10,6 +9,7 @@ import {
   type StreamedBody,
   textResponse,
 } from "../../../transport/http/route.js";
+import { parseRequest } from "../json-request.js";
 import { makeChange, objectionTo, viewOf, withSnapshots } from "./changes.js";
 import { type ChangeLine, type ChangeRequest, changeRequest } from "./protocol.js";
 
@@ -17,7 +17,7 @@ const MAX_REQUEST_BYTES = 64 * 1024;
 
 export async function listMembers(backend: Backend): Promise<HttpResponse> {
   const known = await knownAttributes(backend);
-  const urls = (id: bigint): string[] => [...(known.get(id)?.clientUrls ?? [])];
+  const urls = (id: bigint): readonly string[] => known.get(id)?.clientUrls ?? [];
   return jsonResponse(200, viewOf(backend.status(), backend.peerTls, urls));
 }
 
@@ -26,9 +26,9 @@ export async function changeMembers(backend: Backend, request: HttpRequest, { me
     return textResponse(403, "web pages may not change the membership: send Content-Type application/json and no Origin header");
   const body = await request.readBody(MAX_REQUEST_BYTES);
   if (body === null) return textResponse(413, `the request body exceeds the limit of ${MAX_REQUEST_BYTES} bytes`);
-  const asked = parseRequest(body);
-  if (typeof asked === "string") return textResponse(400, asked);
-  return { status: 200, type: "application/x-ndjson", body: changeWithProgress(backend, asked) };
+  const parsed = parseRequest(changeRequest, body);
+  if ("problem" in parsed) return textResponse(400, parsed.problem);
+  return { status: 200, type: "application/x-ndjson", body: changeWithProgress(backend, parsed.request) };
 }
 
 /**
@@ -60,16 +60,4 @@ function changeWithProgress(backend: Backend, { change, timeoutMs, force = false
       say({ error: { code, message, outcome, retry } });
     }
   };
-}
-
-function parseRequest(body: string): ChangeRequest | string {
-  let value: unknown;
-  try {
-    value = JSON.parse(body);
-  } catch {
-    return "the request is not JSON";
-  }
-  const parsed = changeRequest.safeParse(value);
-  if (parsed.success) return parsed.data;
-  return `invalid request: ${z.prettifyError(parsed.error).replaceAll(/\s*\n\s*/g, " ")}`;
 }

@@ -9,7 +9,7 @@
 import { z } from "zod";
 
 const index = z.number().int().nonnegative();
-const names = z.array(z.string());
+const names = z.array(z.string()).readonly();
 
 const memberView = z.object({
   name: z.string(),
