@@ -128,8 +128,7 @@ export class Cluster<Machine extends StateMachine> {
       for (const observer of options.observers) observer.progressed?.(nameAt(at), nameAt(peer));
     };
     network.onDelivered = (_from, to, note) => {
-      const name = to.slice(0, to.indexOf(":"));
-      for (const observer of options.observers) observer.received?.(name, note.from, note.message);
+      for (const observer of options.observers) observer.received?.(nameAt(to), note.from, note.message);
     };
   }
 
@@ -295,11 +294,8 @@ export class Cluster<Machine extends StateMachine> {
   }
 
   wipe(member: Member<Machine>): void {
-    this.#end(member, true);
-    member.virtualDisk.wipe();
-    member.stateMachineDisk.wipe();
+    this.#erase(member);
     member.outOfService = "wiped";
-    member.configuration = null;
     // In a run with membership changes, the node can be removed and added again.
     if (this.#options.plan.standby > 0) member.joins = true;
     for (const observer of this.#options.observers) observer.wiped?.(member.name);
@@ -308,17 +304,21 @@ export class Cluster<Machine extends StateMachine> {
   /** The node was removed. Its directory is deleted, and it waits with an empty disk until it is added again. */
   retire(member: Member<Machine>): void {
     this.#options.report(`${member.name} has left the cluster, and is waiting with an empty disk`);
-    this.#end(member, true);
-    member.virtualDisk.wipe();
-    member.stateMachineDisk.wipe();
+    this.#erase(member);
     member.virtualDisk.repair();
     member.joins = true;
     member.damaged = false;
     member.damagedSinceStart = false;
     member.outOfService = null;
-    member.configuration = null;
     for (const observer of this.#options.observers) observer.wiped?.(member.name);
     this.startAfter(member, RESTART_MICROS);
+  }
+
+  #erase(member: Member<Machine>): void {
+    this.#end(member, true);
+    member.virtualDisk.wipe();
+    member.stateMachineDisk.wipe();
+    member.configuration = null;
   }
 
   #configured(member: Member<Machine>, event: NodeEvent, raft: Raft): void {
@@ -391,21 +391,21 @@ export class Cluster<Machine extends StateMachine> {
     instance.failed = true;
     this.#options.report(`${member.name} fails: ${reason}`);
     this.#options.scheduler.schedule(0, () => {
-      if (member.instance !== instance) return;
-      this.kill(member);
-      member.virtualDisk.repair();
-      this.startAfter(member, RESTART_MICROS);
+      if (member.instance === instance) this.#restartRepaired(member);
     });
+  }
+
+  #restartRepaired(member: Member<Machine>): void {
+    this.kill(member);
+    member.virtualDisk.repair();
+    this.startAfter(member, RESTART_MICROS);
   }
 
   #refused(member: Member<Machine>, instance: NodeInstance<Machine>, reason: string): void {
     const { coverage, complain, report, scheduler } = this.#options;
     if (instance.hadDiskFault) {
       report(`${member.name} cannot open its directory: ${reason}`);
-      this.kill(member);
-      member.virtualDisk.repair();
-      this.startAfter(member, RESTART_MICROS);
-      return;
+      return this.#restartRepaired(member);
     }
     if (!member.damaged) complain(`${member.name} could not be opened: ${reason}`);
     coverage.note("damageRefused");

@@ -43,20 +43,24 @@ export function forgetReads({ turnTerm, reads, readResponses, readRequests }: Se
 
 /** Whether the leader may serve this read with `readIndex`. */
 function checkConfirmed(leadership: Leadership, arrival: ReadArrival, readIndex: Index, label: string): void {
-  const { id, server, first, commitIndex, confirmedRound } = leadership;
+  const { id, server, confirmedRound } = leadership;
   // A leader that is the sole voter needs no confirmation.
   const isSoleVoter = isQuorum(configurationOf(server), (voter) => voter === id);
-  if (readIndex < first || readIndex > commitIndex)
-    refuse(
-      "readOwnTerm",
-      `${label}: ${id} returns read index ${readIndex}, but its own entries begin at ${first} and it has committed ${commitIndex}`,
-    );
+  checkOwnTerm(leadership, readIndex, label);
   if (!isSoleVoter && confirmedRound <= arrival.round)
     refuse(
       "readRound",
       `${label} was requested after round ${arrival.round} began, but a quorum has only confirmed round ${confirmedRound}`,
     );
   checkFresh(arrival, readIndex, label);
+}
+
+function checkOwnTerm({ id, first, commitIndex }: Leadership, readIndex: Index, label: string): void {
+  if (readIndex < first || readIndex > commitIndex)
+    refuse(
+      "readOwnTerm",
+      `${label}: ${id} returns read index ${readIndex}, but its own entries begin at ${first} and it has committed ${commitIndex}`,
+    );
 }
 
 function checkFresh({ committed }: ReadArrival, readIndex: Index, label: string): void {
@@ -70,12 +74,8 @@ function checkFresh({ committed }: ReadArrival, readIndex: Index, label: string)
  */
 function checkLease(leadership: Leadership | null, arrival: ReadArrival, readIndex: Index, label: string): void {
   if (leadership === null) refuse("readLease", `${label} is served from a lease by a server that is not the leader`);
-  const { id, first, commitIndex, timeoutNowTargets } = leadership;
-  if (readIndex < first || readIndex > commitIndex)
-    refuse(
-      "readOwnTerm",
-      `${label}: ${id} returns read index ${readIndex}, but its own entries begin at ${first} and it has committed ${commitIndex}`,
-    );
+  const { timeoutNowTargets } = leadership;
+  checkOwnTerm(leadership, readIndex, label);
   if (timeoutNowTargets.size > 0)
     refuse(
       "readLease",
