@@ -16,7 +16,7 @@ export interface Finding {
 }
 
 export const LAG_ENTRIES = 10_000;
-export const SLOW_SYNC_MS = 100;
+const SLOW_SYNC_MS = 100;
 export const QUOTA_SHARE = 0.8;
 export const MEMORY_SHARE = 0.9;
 const UNSTABLE_TERMS = 5;

@@ -153,7 +153,7 @@ export function decodeWatchResponse(bytes: Uint8Array): WatchResponse {
   return { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events };
 }
 
-export function decodeWatchEvent(bytes: Uint8Array): WatchEvent {
+function decodeWatchEvent(bytes: Uint8Array): WatchEvent {
   const reader = new WireReader(bytes);
   let type = 0;
   let kv = NO_KEY_VALUE;

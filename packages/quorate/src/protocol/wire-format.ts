@@ -14,11 +14,11 @@ export class ProtobufError extends Error {
 }
 
 export const VARINT = 0;
-export const FIXED64 = 1;
+const FIXED64 = 1;
 export const LENGTH_DELIMITED = 2;
 const START_GROUP = 3;
 const END_GROUP = 4;
-export const FIXED32 = 5;
+const FIXED32 = 5;
 
 const TWO_TO_32 = 4_294_967_296;
 const LARGEST = Number.MAX_SAFE_INTEGER;

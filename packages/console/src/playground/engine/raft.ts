@@ -4,7 +4,6 @@ export { errorMessage } from "../../../../raft/src/core/error-message.js";
 export type { Message, Raft, Role } from "../../../../raft/src/core/index.js";
 export { decodeConfiguration } from "../../../../raft/src/core/index.js";
 export { hasQuorum, isVoter } from "../../../../raft/src/core/membership/quorum.js";
-export type { WantedChange } from "../../../../raft/src/runtime/group/membership/membership.js";
 export { submitChange, submitProposal, submitRead, submitTransfer } from "../../../../raft/src/runtime/group/requests.js";
 export type { CommittedEntry, NodeEvent, RaftError, StateMachine } from "../../../../raft/src/runtime/index.js";
 export { memberName } from "../../../../raft/src/runtime/member-id.js";

@@ -13,7 +13,7 @@ import { etcdSnapshotChunks } from "./etcd-snapshot.js";
 
 export type SnapshotFormat = "quorate" | "etcd";
 
-export function isSnapshotFormat(value: unknown): value is SnapshotFormat {
+function isSnapshotFormat(value: unknown): value is SnapshotFormat {
   return value === "quorate" || value === "etcd";
 }
 

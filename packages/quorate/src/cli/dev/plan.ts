@@ -42,7 +42,7 @@ export interface DevPlan {
   readonly options: readonly string[];
 }
 
-export const MAX_DEV_NODES = 5;
+const MAX_DEV_NODES = 5;
 const HOST = "127.0.0.1";
 /** The second node's ports are two steps above the first's, as in etcd's example. */
 const PORT_STEP = 10_000;

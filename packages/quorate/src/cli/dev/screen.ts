@@ -98,7 +98,7 @@ export class TerminalScreen implements Screen {
   }
 }
 
-export class LineScreen implements Screen {
+class LineScreen implements Screen {
   readonly #output: NodeJS.WritableStream;
   readonly #readline: Interface;
   #known: ViewState | null = null;

@@ -25,7 +25,7 @@ export interface SupervisorEvents {
 }
 
 /** A child that was asked to stop is killed after this long. */
-export const STOP_GRACE_MS = 5000;
+const STOP_GRACE_MS = 5000;
 const GOOD_ORDER = "exit 0";
 const MAX_LAST_WORDS = 4096;
 
@@ -66,7 +66,7 @@ export class Supervisor {
   }
 }
 
-export class SupervisedChild {
+class SupervisedChild {
   readonly #plan: ChildPlan;
   readonly #events: SupervisorEvents;
   readonly #graceMs: number;

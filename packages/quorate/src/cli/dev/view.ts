@@ -48,7 +48,7 @@ export interface ViewState {
 const REMOVED = "exit 3";
 /** A running node reports once a second. After this long without a report, something is wrong. */
 export const SILENT_AFTER_MS = 3000;
-export const COMMANDS_LINE =
+const COMMANDS_LINE =
   "commands: kill a, restart a, stop a, cont a, help, quit (kill is -9; stop and cont are SIGSTOP and SIGCONT)";
 
 interface Row {
@@ -87,7 +87,7 @@ export function renderView(state: ViewState, columns: number, maxLines = Number.
 }
 
 /** `leader: a (term 2), clients: http://…` */
-export function leaderLine(state: ViewState): string {
+function leaderLine(state: ViewState): string {
   const leader = leaderOf(state.nodes);
   const clients = state.nodes.filter(isUp).map(({ clientAddress }) => urlOf(state, clientAddress));
   if (leader !== null) return `leader: ${leader.name} (term ${leader.term}), clients: ${clients.join(",")}`;
@@ -106,7 +106,7 @@ function consoleLines(state: ViewState): readonly string[] {
 }
 
 /** Example commands for the user to copy. Each lists as many endpoints as fit on one line. */
-export function tryLines(state: ViewState, columns = Number.POSITIVE_INFINITY): readonly string[] {
+function tryLines(state: ViewState, columns = Number.POSITIVE_INFINITY): readonly string[] {
   const { authority, nodes } = state;
   const cacert = authority === undefined ? "" : ` --cacert=${authority}`;
   const commands = [
@@ -153,7 +153,7 @@ function isUp(node: NodeView): boolean {
 }
 
 /** Describes the state of a node. */
-export function stateWords(node: NodeView): string {
+function stateWords(node: NodeView): string {
   const { processState, report, name } = node;
   switch (processState.phase) {
     case "dead":

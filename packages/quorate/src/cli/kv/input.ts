@@ -18,7 +18,7 @@ export async function readBytes(input: AsyncIterable<Uint8Array>): Promise<Uint8
 }
 
 /** The prompts for the three parts of a transaction. */
-export const TXN_PARTS = [
+const TXN_PARTS = [
   'comparisons, like mod("key") > "7"; an empty line ends them:',
   "operations if they hold (get, put, del):",
   "operations otherwise:",

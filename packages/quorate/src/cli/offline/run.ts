@@ -359,7 +359,7 @@ function entriesText(first: number, last: number): string {
   return first === last ? `entry ${first}` : `entries ${first} to ${last}`;
 }
 
-export function planLines(plan: RecoveryPlan, into: string): readonly string[] {
+function planLines(plan: RecoveryPlan, into: string): readonly string[] {
   const { last, snapshotIndex, knownCommitted, keptUnknown, unsure, dropped, leftBehind } = plan;
   const lines = [
     `This creates a new single-member cluster in ${into} from ${plan.from}.`,

@@ -18,7 +18,7 @@ import { followOwnKey } from "./own-key.js";
 import type { Work } from "./work.js";
 
 /** A lock that is released sooner never watches its key. The watch starts in the past, so the delay loses no event. */
-export const WATCH_AFTER_MS = 20;
+const WATCH_AFTER_MS = 20;
 /** After this long, the release falls back to revoking the lease. */
 const WITHDRAW_MS = 2000;
 /** How long this store's own deletion of the key may postpone the loss. */

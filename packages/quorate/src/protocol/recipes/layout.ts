@@ -13,7 +13,7 @@ export const ONCE_PREFIX = "_quorate/once/";
 /** Follows that key in the key that names the latest attempt, until its process has seen it end. */
 export const ONCE_ATTEMPT = "/@attempt";
 /** `_quorate/semaphores/<escaped name>/<permits>/<lease>` is a holder or a waiter. */
-export const SEMAPHORES_PREFIX = "_quorate/semaphores/";
+const SEMAPHORES_PREFIX = "_quorate/semaphores/";
 
 /** The name is escaped, so that the keys of one semaphore are never below those of another. */
 export function semaphorePrefix(name: string): string {

@@ -19,7 +19,7 @@ import { type Announcement, FeatureVersion } from "./feature-version.js";
 import type { ClusterRecord } from "./records.js";
 
 /** The table's capacity. It and the eviction order must be the same in all builds, or their snapshots would differ. */
-export const MAX_CLUSTER_RECORDS = 256;
+const MAX_CLUSTER_RECORDS = 256;
 
 /** The masks keep the records of one member apart from each other and from real members, whose ids are 64 random bits. */
 const ALARM_MASKS = { NOSPACE: 0x4e4f_5350_4143_4500n, CORRUPT: 0x434f_5252_5550_5400n } as const;

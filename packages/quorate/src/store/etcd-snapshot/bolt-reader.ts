@@ -25,7 +25,7 @@ import {
 /** bbolt uses the page size of the operating system by default. */
 const PAGE_SIZES = [4096, 8192, 16_384, 32_768, 65_536, 1024, 2048];
 /** A node holds a few values at most, and etcd recommends a limit of 10 MiB for each. */
-export const MAX_NODE_BYTES = 256 * 1024 * 1024;
+const MAX_NODE_BYTES = 256 * 1024 * 1024;
 /** Every branch has at least two children, so no real tree is this deep. */
 const MAX_DEPTH = 64;
 /** etcd has ten. */

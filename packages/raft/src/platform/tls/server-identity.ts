@@ -44,7 +44,7 @@ export function serverIdentity(
  * Checks that a server's certificate lists the dialed host name or IP address as a subject alternative name. As in etcd and other
  * Go programs, the common name is ignored.
  */
-export function checkServerName(host: string, { raw }: PeerCertificate): Error | undefined {
+function checkServerName(host: string, { raw }: PeerCertificate): Error | undefined {
   const wrong = otherNames(host, new X509Certificate(raw));
   return wrong === null ? undefined : Object.assign(new Error(`its certificate ${wrong}`), { code: WRONG_NAME });
 }

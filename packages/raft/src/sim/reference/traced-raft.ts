@@ -49,7 +49,7 @@ function configurationIn({ voters, votersOutgoing, learners }: Configuration): T
 /** Entries are immutable and are sent several times, so each is converted once. */
 const convertedEntries = new WeakMap<Entry, TraceEntry>();
 
-export function traceEntry(entry: Entry): TraceEntry {
+function traceEntry(entry: Entry): TraceEntry {
   const known = convertedEntries.get(entry);
   if (known !== undefined) return known;
   const { index, term, type, data } = entry;
@@ -65,7 +65,7 @@ export function traceEntry(entry: Entry): TraceEntry {
   return converted;
 }
 
-export function traceMessage(message: Message): TraceMessage {
+function traceMessage(message: Message): TraceMessage {
   switch (message.type) {
     case "AppendEntries":
       return { ...message, entries: message.entries.map(traceEntry) };

@@ -55,7 +55,7 @@ export class Registers implements StateMachine {
 }
 
 /** Registers with a deliberate bug: their snapshots omit the first key. Use them to see what a failure report looks like. */
-export class ForgetfulRegisters extends Registers {
+class ForgetfulRegisters extends Registers {
   override snapshot(): Iterable<Uint8Array> {
     const incomplete = new Registers();
     for (const [key, value] of this.values) if (key > 0) incomplete.values.set(key, value);

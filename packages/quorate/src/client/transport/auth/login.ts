@@ -20,7 +20,7 @@ const MAX_TIMEOUT_MS = 30_000;
 const FIRST_COOLDOWN_MS = { outage: 20, refusal: 250 };
 const MAX_COOLDOWN_MS = { outage: 500, refusal: 5000 };
 /** The server and the source of a rotated secret never change at the same instant. Failures are transient for this long. */
-export const ROTATION_GRACE_MS = 30_000;
+const ROTATION_GRACE_MS = 30_000;
 
 interface Failure {
   readonly error: CallError;

@@ -18,7 +18,7 @@ function endsWith(...texts: readonly string[]): (error: CallError) => boolean {
 }
 
 export const isTokenMissing = endsWith("user name is empty");
-export const isTokenInvalid = endsWith("invalid auth token");
+const isTokenInvalid = endsWith("invalid auth token");
 /** Users, roles or permissions have changed since the token was issued, or while the request was in flight. */
 export const isTokenOutdated = endsWith("revision of auth store is old");
 export const isPermissionDenied = endsWith("permission denied");
