@@ -51,7 +51,7 @@ import type { GroupName, GroupRecord } from "./lifecycle/group-files.js";
 import { GroupPhases } from "./lifecycle/group-phases.js";
 import { type HostedGroup, LocalGroups } from "./lifecycle/local-groups.js";
 import { Reconciler } from "./lifecycle/reconciler.js";
-import { RemovalMarkers } from "./lifecycle/removal-markers.js";
+import { RemovalFence } from "./lifecycle/removal-fence.js";
 import { Capacity } from "./list/capacity.js";
 import { GroupCalls } from "./list/group-calls.js";
 import { GroupList } from "./list/group-list.js";
@@ -158,12 +158,12 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const directory = (): Directory | null => this.#process.directory;
     this.#markNotices = new MarkNotices(root);
     const phases = this.#phases;
-    const markers = new RemovalMarkers(disk);
+    const fence = new RemovalFence(disk);
     const local = new LocalGroups({
       root,
       census: this.census,
       phases,
-      markers,
+      fence,
       newNode: (record, isForeign) => this.#newNode(record, isForeign),
       holdWeakly: options.holdWeakly ?? holdStrongly,
       kinds: options.kinds,
@@ -181,8 +181,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       local,
       phases,
       reserve,
-      markers,
-      directory,
+      fence,
+      hostProcess: this.#process,
       clock,
       disk,
       onRemoved,

@@ -6,7 +6,7 @@ import { submitChange } from "../../../src/runtime/group/requests.js";
 import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import type { Disk } from "../../../src/runtime/ports.js";
 import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
-import { closedOnA, LARGE, MARKED, OLD_HEARTBEAT, PlacedWorld } from "./closing-world.js";
+import { closedOnA, LARGE, OLD_HEARTBEAT, PlacedWorld, SENTINEL } from "./closing-world.js";
 import { CHANGE, upTo } from "./recovery-world.js";
 import { commandOf } from "./virtual-hosts.js";
 
@@ -91,7 +91,7 @@ test.each(["closed", "reopened", "restarted"])(
     const world = new PlacedWorld("abc");
     Object.assign(world.at("a").host.root.options, { snapshotLogEntries: 1000 });
     world.fill("b", "g", 2, ["a", "b", "c"]);
-    world.write("b", "g", MARKED, 64);
+    world.write("b", "g", SENTINEL, 64);
     world.changeGroup("b", "g", { remove: "a" });
     world.awaitClosed("a");
     world.kill("a");
@@ -111,7 +111,7 @@ test.each(["closed", "reopened", "restarted"])(
     world.reopen("b", "a");
     expect(world.node("a", "g").running?.raft.recovering).not.toBeNull();
     world.changeGroup("b", "g", { add: "a" });
-    expect(world.values("a", "g")).toEqual([1, 2, MARKED]);
+    expect(world.values("a", "g")).toEqual([1, 2, SENTINEL]);
   },
 );
 

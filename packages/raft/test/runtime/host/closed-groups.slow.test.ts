@@ -7,7 +7,7 @@ import type { Survey } from "../../../src/runtime/host/locating/group-surveys.js
 import type { GroupLocation } from "../../../src/runtime/host/locating/location.js";
 import type { RaftError } from "../../../src/runtime/index.js";
 import { memberName } from "../../../src/runtime/member-id.js";
-import { closedOnA, KINDS, LARGE, MARKED, OLD_HEARTBEAT, PlacedWorld } from "./closing-world.js";
+import { closedOnA, KINDS, LARGE, OLD_HEARTBEAT, PlacedWorld, SENTINEL } from "./closing-world.js";
 import { PlacedHosts } from "./placement/placed-hosts.js";
 import { CHANGE, upTo } from "./recovery-world.js";
 import { commandOf } from "./virtual-hosts.js";
@@ -339,7 +339,7 @@ describe("reopening", () => {
     const world = new PlacedWorld("abc");
     if (!isCovered) Object.assign(world.at("a").host.root.options, { snapshotLogEntries: 1000 });
     world.fill("b", "g", 2, ["a", "b", "c"]);
-    world.write("b", "g", MARKED, 64);
+    world.write("b", "g", SENTINEL, 64);
     world.changeGroup("b", "g", { remove: "a" });
     world.awaitClosed("a");
     world.kill("a");
@@ -351,6 +351,6 @@ describe("reopening", () => {
     expect(world.node("a", "g").running?.raft.recovering === null).toBe(isCovered);
     world.awaitClosed("a");
     world.changeGroup("b", "g", { add: "a" });
-    expect(world.values("a", "g")).toEqual([1, 2, MARKED]);
+    expect(world.values("a", "g")).toEqual([1, 2, SENTINEL]);
   });
 });

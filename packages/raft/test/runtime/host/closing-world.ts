@@ -19,7 +19,7 @@ export type PathOf = ((group: string, id: number) => string) | null;
 /** About one segment for each write. */
 export const LARGE = 50_000;
 /** A command that is easy to find in a file. */
-export const MARKED = 0x7a6b5c4d;
+export const SENTINEL = 0x7a6b5c4d;
 /** A heartbeat that a deposed leader sent long ago. */
 export const OLD_HEARTBEAT: Message = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false };
 
@@ -72,11 +72,11 @@ export class MovingWorld extends RecoveryWorld {
     return [raft?.currentTerm, raft?.votedFor, raft?.lastLogIndex, raft?.termAt(raft.lastLogIndex)];
   }
 
-  /** Corrupts the entry with the command `MARKED`. */
+  /** Corrupts the entry with the command `SENTINEL`. */
   damageMarked(name: string): void {
     for (const path of this.filesOf(name, /\.segment$/))
       this.at(name).virtualDisk.damage(path, (bytes) => {
-        const at = Buffer.from(bytes).indexOf(commandOf(MARKED));
+        const at = Buffer.from(bytes).indexOf(commandOf(SENTINEL));
         if (at !== -1) bytes[at] = 0;
       });
   }

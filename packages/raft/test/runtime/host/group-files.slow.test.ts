@@ -69,8 +69,8 @@ function removedByOlderList(seed: number): boolean {
   // Write enough to start a new segment, whose header omits the group.
   for (let value = 0; value < 40; value += 1) world.write("a", "other", value, 3000);
   expect(at.virtualDisk.paths).toContain(second);
-  const markers = (): string[] => at.virtualDisk.paths.filter((path) => path.endsWith(".removed"));
-  const highest = markers();
+  const fences = (): string[] => at.virtualDisk.paths.filter((path) => path.endsWith(".removed"));
+  const highest = fences();
   for (const name of three) world.kill(name);
   at.virtualDisk.before = null;
   // The process receives no later entries of the list, so it knows only of the second group's removal.
@@ -78,7 +78,7 @@ function removedByOlderList(seed: number): boolean {
   world.until("it is open", () => at.opened);
   world.until("the second is gone", () => !at.virtualDisk.paths.includes(second));
   world.run(3000);
-  expect([has(world, "c", "first"), markers()], `seed ${seed}`).toEqual([false, highest]);
+  expect([has(world, "c", "first"), fences()], `seed ${seed}`).toEqual([false, highest]);
   return (at.host.root.running?.runner.machine.find("first") ?? null) !== null;
 }
 

@@ -122,7 +122,7 @@ it("a group whose file cannot be removed does not block other groups, and is rem
   const { host, virtualDisk } = world.at("a");
   const fileOf = (name: string): string => `${folderOf(host.find(name)?.record.group ?? 0)}.group`;
   const [stuck, other] = [fileOf("stuck"), fileOf("other")];
-  // Removal renames a group's file to a marker.
+  // Removal renames a group's file to the removal fence.
   virtualDisk.before = (_kind, _path, renamedFrom) => (renamedFrom === stuck ? "EIO" : null);
   const remove = (name: string): void => {
     host.remove(name, {}, (error) => expect(error).toBeNull());
@@ -153,14 +153,14 @@ it("a log is left unchanged if it is corrupt in a group whose machine cannot be 
   const world = new VirtualHosts(["a"], { options: { stateMachine } });
   world.create("a", "shut");
   world.create("a", "well");
-  const marked = 0x7eadbeef;
-  world.write("a", "shut", marked);
+  const sentinel = 0x7eadbeef;
+  world.write("a", "shut", sentinel);
   for (let value = 0; value < 5; value += 1) world.write("a", "well", value);
   world.kill("a");
   const { virtualDisk } = world.at("a");
   for (const path of segmentsOf(world))
     virtualDisk.damage(path, (bytes) => {
-      const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(commandOf(marked));
+      const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(commandOf(sentinel));
       if (at !== -1) bytes[at] = 0;
     });
   const before = [...virtualDisk.files]

@@ -12,7 +12,7 @@ import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { Exchange } from "../../../src/runtime/process/exchange.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
-import { LARGE, MARKED, MovingWorld, OLD_HEARTBEAT, type PathOf } from "./closing-world.js";
+import { LARGE, MovingWorld, OLD_HEARTBEAT, type PathOf, SENTINEL } from "./closing-world.js";
 import { CHANGE, upTo } from "./recovery-world.js";
 import { commandOf } from "./virtual-hosts.js";
 
@@ -149,7 +149,7 @@ describe.each(KINDS)("a former member whose state is %s", (_kind, pathOf) => {
     world.fill("a", "g", 1, ["a"]);
     world.changeGroup("a", "g", { add: "b" });
     world.changeGroup("a", "g", { remove: "b" });
-    for (const value of [MARKED, ...upTo(60)]) world.write("a", "g", value, value === MARKED ? 64 : LARGE);
+    for (const value of [SENTINEL, ...upTo(60)]) world.write("a", "g", value, value === SENTINEL ? 64 : LARGE);
     world.changeGroup("a", "g", { add: "b" });
     world.changeGroup("b", "g", { remove: "a" });
     const values = world.values("b", "g");
@@ -186,7 +186,7 @@ describe.each(KINDS)("a former member whose state is %s", (_kind, pathOf) => {
     const world = newWorld("abc", pathOf);
     keepLogs(world);
     world.fill("b", "g", 2, ["a", "b", "c"]);
-    world.write("b", "g", MARKED, 64);
+    world.write("b", "g", SENTINEL, 64);
     world.changeGroup("b", "g", { remove: "a" });
     const tombstone = () => world.node("a", "g").tombstone;
     if (moment === "before") world.awaitClosed("a");
@@ -203,7 +203,7 @@ describe.each(KINDS)("a former member whose state is %s", (_kind, pathOf) => {
     world.restart("a");
     world.awaitDeleted("a");
     world.changeGroup("b", "g", { add: "a" });
-    expect([world.values("a", "g"), raftOf(world, "a")?.recovering]).toEqual([[1, 2, MARKED], null]);
+    expect([world.values("a", "g"), raftOf(world, "a")?.recovering]).toEqual([[1, 2, SENTINEL], null]);
   });
 });
 

@@ -288,7 +288,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
       {
         id: "TS18",
         title: "data is deleted before the tombstone is durable",
-        find: 'yield* markObsoleteAs("obsolete", parts, emptied);',
+        find: 'yield* recordDataAs("obsolete", parts, emptied);',
         replace: "",
       },
     ],
@@ -317,8 +317,8 @@ export const MEMBERSHIP: readonly Mutant[] = [
     {
       id: "GR25",
       title: "a restart recreates a removed group while it replays a stale group list",
-      find: "marker > list.knownThrough",
-      replace: "marker < 0",
+      find: "fence > list.knownThrough",
+      replace: "fence < 0",
       caughtBy: { file: "runtime/host/group-files" },
     },
   ]),
@@ -359,8 +359,8 @@ export const MEMBERSHIP: readonly Mutant[] = [
     {
       id: "RS09",
       title: "a host reports a stop before it is durable",
-      find: "{ report, number: null, remains, freedAt: null }",
-      replace: "{ report, number: ++this.count, remains, freedAt: null }",
+      find: "{ report, number: null, freedAt: null }",
+      replace: "{ report, number: ++this.count, freedAt: null }",
     },
     {
       id: "RS10",

@@ -3,7 +3,7 @@
  * would stall, including group 0, so that no group could even be removed.
  *
  * Only opening a machine shows whether it is on disk, and how many descriptors it takes. A machine is therefore opened, and closed
- * again if it is on disk and has left less than the reserve. A machine in memory is never refused.
+ * again if it is on disk and has left less than the reserve. A machine in memory always stays open.
  */
 import type { Group } from "../../group/group.js";
 import type { Disk } from "../../ports.js";

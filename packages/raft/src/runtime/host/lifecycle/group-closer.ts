@@ -8,20 +8,22 @@
  *    log, which carries them forward (log/carry-forward.ts).
  * 3. A leader's message or a request for a vote reopens the group (reconcile-rules.ts, reopenings.ts), so a group that needs this host
  *    after all gets it back. To Raft, that is a restart.
- * 4. After closing a group, the host marks its file as closed, and stores the last known voters there, so that it stays closed across a
- *    restart. A crash before that write is harmless: startup opens the group, and rule 1 closes it again.
+ * 4. After closing a group, the host records that in the group's file, with the last known voters, so that it stays closed across
+ *    a restart. A crash before that write is harmless: startup opens the group, and rule 1 closes it again.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { Micros } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
 import { canUnload } from "../../group/unloading.js";
 import type { Ports } from "../../ports.js";
-import type { Directory } from "../../process/data-directory.js";
-import { call, perform, type Task } from "../../task.js";
+import type { ProcessResources } from "../../process/process-resources.js";
+import { call, type Task } from "../../task.js";
 import type { GroupCensus } from "../health/group-census.js";
 import { electionTimeouts, groupsText, type Root } from "../host-view.js";
 import { reportOf } from "../locating/group-reports.js";
-import { type GroupFile, markClosed } from "./group-files.js";
+import { nextTurn } from "./batch-worker.js";
+import { type GroupFile, writeClosedFiles } from "./group-files.js";
 import type { GroupPhases } from "./group-phases.js";
 import type { GroupStarter } from "./group-starter.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
@@ -35,13 +37,12 @@ const MAX_BATCH = 64;
 
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
   readonly root: Root;
-  readonly census: GroupCensus;
-  readonly phases: GroupPhases;
-  readonly local: LocalGroups<Machine>;
-  readonly reopenings: Reopenings;
-  readonly starter: GroupStarter<Machine>;
-  readonly directory: () => Directory | null;
-  readonly isStopped: () => boolean;
+  readonly hostProcess: Pick<ProcessResources, "directory">;
+  readonly census: Pick<GroupCensus, "nonMembers">;
+  readonly phases: Pick<GroupPhases, "enter" | "of">;
+  readonly local: Pick<LocalGroups<Machine>, "get" | "isStopped" | "tombstones" | "unload">;
+  readonly reopenings: Pick<Reopenings, "silenceFactorOf" | "wasReopened">;
+  readonly starter: Pick<GroupStarter<Machine>, "runBatch">;
 }
 
 export class GroupCloser<Machine extends StateMachine> {
@@ -57,8 +58,8 @@ export class GroupCloser<Machine extends StateMachine> {
 
   /** Called once per heartbeat interval. Groups that are waiting to start get their turn between two batches. */
   tick(): void {
-    const { root, clock, local, starter, isStopped } = this.#parts;
-    if (this.#isClosing || clock.now() < this.#nextReviewAt || isStopped()) return;
+    const { root, clock, local, starter } = this.#parts;
+    if (this.#isClosing || clock.now() < this.#nextReviewAt || local.isStopped) return;
     this.#silentSince = this.#review();
     const due = [...this.#silentSince.keys()].filter((node) => this.#isDue(node));
     if (due.length <= MAX_BATCH) this.#nextReviewAt = clock.now() + electionTimeouts(root, 1);
@@ -68,7 +69,7 @@ export class GroupCloser<Machine extends StateMachine> {
     const records = batch.map(({ record }) => record);
     const ended = (error: Error | null): void => {
       this.#isClosing = false;
-      if (error === null || isStopped()) return;
+      if (error === null || local.isStopped) return;
       const groups = groupsText(records.map(({ name }) => name));
       root.warning(`the closing of ${groups} could not be recorded, and will be repeated after a restart: ${error.message}`);
     };
@@ -104,23 +105,25 @@ export class GroupCloser<Machine extends StateMachine> {
   }
 
   *#closeBatch(batch: readonly HostedGroup<Machine>[]): Task<void> {
-    const { clock, disk, phases, local, directory, isStopped } = this.#parts;
+    const { clock, disk, phases, local, hostProcess } = this.#parts;
     const files: GroupFile[] = [];
     for (const hosted of batch) {
       // Closing a state machine can be slow, so each group has its own turn. A leader may have added this host meanwhile.
-      yield* perform((done) => clock.setImmediate(() => done(null)));
+      yield* nextTurn(clock);
       const { node, record } = hosted;
-      if (isStopped() || !this.#isDue(node)) continue;
+      if (local.isStopped || !this.#isDue(node)) continue;
       const closedWith = { ...reportOf(node), isRunning: false };
       const tombstone = local.tombstones.get(record.group) ?? null;
       this.#silentSince.delete(node);
       phases.enter(record.group, { is: "closed", report: closedWith });
       const nextRequestId = yield* call<number>((done) => local.unload(hosted, (next) => done(null, next)));
-      directory()?.closeGroup(record.group, nextRequestId);
+      hostProcess.directory?.closeGroup(record.group, nextRequestId);
       files.push({ record, closedWith, tombstone });
     }
     // A group that is reopened or removed meanwhile waits for this batch, and then replaces or removes its file.
-    if (files.length > 0 && !isStopped()) yield* markClosed(disk, files);
+    for (const { group } of files.map(({ record }) => record))
+      invariant(local.get(group) === undefined, "a running group is never recorded as closed", `group ${group}`);
+    if (files.length > 0 && !local.isStopped) yield* writeClosedFiles(disk, files);
   }
 }
 

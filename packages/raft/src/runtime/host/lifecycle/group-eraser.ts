@@ -1,11 +1,11 @@
 /**
  * Deletes a former member's data, once a leader has confirmed its exclusion (exclusions.ts). The steps are:
  *
- * 1. The group's file gets the tombstone, and marks the data as `obsolete`. From now on, nothing reads that data.
+ * 1. The group's file gets the tombstone, and records the data as `obsolete`. From now on, nothing reads that data.
  * 2. The snapshots are deleted, and an on-disk state machine is told to delete its storage. This comes before step 3, which needs space.
- * 3. The group's part of the shared log is emptied, except for its term and vote. While the group stays closed, that part is marked
- *    as damaged, so that the member would not vote even if its file were lost.
- * 4. The file marks the data as `deleted`, so that the next startup has nothing to do.
+ * 3. The group's part of the shared log is emptied, except for its term and vote. While the group stays closed, that part is
+ *    flagged as damaged, so that the member would not vote even if its file were lost.
+ * 4. The file records the data as `deleted`, so that the next startup has nothing to do.
  *
  * Every step can be repeated. The deletion is repeated after a crash or a failure, and once more before the group is reopened, because
  * startup does not check such a group, and damage to the shared log may have brought back a part of it.
@@ -19,7 +19,8 @@ import type { Directory } from "../../process/data-directory.js";
 import { snapshotFolderOf } from "../../process/group-folders.js";
 import { asError, perform, type Task } from "../../task.js";
 import { reportOfTombstone } from "../locating/group-reports.js";
-import { type GroupRecord, isEmptied, markClosed, type StoredTombstone } from "./group-files.js";
+import { nextTurn } from "./batch-worker.js";
+import { type GroupRecord, isEmptied, type StoredTombstone, writeClosedFiles } from "./group-files.js";
 import type { LocalGroups } from "./local-groups.js";
 
 export interface EraserParts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
@@ -41,10 +42,10 @@ export function* eraseGroups<Machine extends StateMachine>(
   const emptied = records.filter(({ group }) => isEmptied(local.tombstones.get(group)));
   const failures = new Map<number, Error>();
   if (emptied.length === 0) return failures;
-  yield* markObsoleteAs("obsolete", parts, emptied);
+  yield* recordDataAs("obsolete", parts, emptied);
   for (const record of emptied) {
     // A state machine can be slow, so each group has its own turn.
-    yield* perform((done) => clock.setImmediate(() => done(null)));
+    yield* nextTurn(clock);
     if (isStopped()) throw new Error("the process was closed");
     invariant(local.get(record.group) === undefined, "only a closed group is deleted", `group ${record.group}`);
     try {
@@ -57,12 +58,12 @@ export function* eraseGroups<Machine extends StateMachine>(
   const groups = emptied.map(({ group }) => group);
   yield* directory()?.eraseLogs(groups, next === "staysClosed", isStopped) ?? [];
   const erased = emptied.filter(({ group }) => !failures.has(group));
-  yield* markObsoleteAs("deleted", parts, erased);
+  yield* recordDataAs("deleted", parts, erased);
   return failures;
 }
 
 /** Writes the files of the groups whose data is `obsolete`, and then records `data` in memory. */
-function* markObsoleteAs<Machine extends StateMachine>(
+function* recordDataAs<Machine extends StateMachine>(
   data: StoredTombstone["data"],
   { disk, local, isStopped }: EraserParts<Machine>,
   records: readonly GroupRecord[],
@@ -73,7 +74,7 @@ function* markObsoleteAs<Machine extends StateMachine>(
     if (known?.data !== "obsolete") return [];
     return [{ record, closedWith: reportOfTombstone(record.group, known), tombstone: { ...known, data } }];
   });
-  if (files.length > 0) yield* markClosed(disk, files);
+  if (files.length > 0) yield* writeClosedFiles(disk, files);
   for (const { record, tombstone } of files) local.tombstones.set(record.group, tombstone);
 }
 

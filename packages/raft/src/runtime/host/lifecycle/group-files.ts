@@ -3,9 +3,9 @@
  * `groups/0000002a.group`, with its name and initial members. Its snapshots are in `groups/0000002a/snapshots`.
  *
  * The file is durable before the group sends its first message, and is the first thing to go when the group is removed
- * (removal-markers.ts). Startup therefore knows every group whose votes are in the log, without asking any peer.
+ * (removal-fence.ts). Startup therefore knows every group whose votes are in the log, without asking any peer.
  *
- * File: magic u32, format u16, length u32, crc32c u32, then the record (see `writeGroup`). Format 2 marks a group that is closed
+ * File: magic u32, format u16, length u32, crc32c u32, then the record (see `writeGroup`). Format 2 is for a group that is closed
  * (group-closer.ts), and continues with its report: lastIndex u64, lastTerm u64, and the two lists of voters. Format 3 is for a group
  * that has a tombstone (group-eraser.ts), and continues with the tombstone, the state of the data u8, and an optional report. Every start
  * of a group first rewrites its file without a report, so a group that may have run again is never taken for closed.
@@ -99,11 +99,11 @@ export interface GroupFile {
 }
 
 export const groupFileOf = (group: number): string => `${folderOf(group)}.group`;
-export const markerFileOf = (through: Index): string => `${GROUPS_FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
+export const fenceFileOf = (through: Index): string => `${GROUPS_FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
 
 export interface GroupFiles {
   readonly files: readonly GroupFile[];
-  /** The indexes in the names of the removal markers. */
+  /** The indexes in the names of the removal fences. A crash can leave several. */
   readonly markers: readonly Index[];
   /** The groups that have a folder or an unfinished file, whether or not they have a record. */
   readonly folders: readonly number[];
@@ -150,7 +150,7 @@ export function* writeGroupFiles(disk: Disk, files: readonly Omit<GroupFile, "cl
 }
 
 /** Replaces the files of groups that have been closed. */
-export function* markClosed(disk: Disk, files: readonly GroupFile[]): Task<void> {
+export function* writeClosedFiles(disk: Disk, files: readonly GroupFile[]): Task<void> {
   yield* together(files.map((file) => () => replaceGroupFile(disk, file)));
   yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
 }

@@ -9,33 +9,35 @@
 import { invariant } from "../../../core/invariants.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Ports } from "../../ports.js";
-import type { Directory } from "../../process/data-directory.js";
 import { GROUPS_FOLDER } from "../../process/group-folders.js";
+import type { ProcessResources } from "../../process/process-resources.js";
 import { asError, OneByOne, perform, runTask, type Task, together } from "../../task.js";
 import { type Timer, Timers } from "../../timers.js";
-import { cannotStartText, RETRY_MICROS } from "../host-view.js";
+import { cannotStartText, RETRY_MICROS, type Root } from "../host-view.js";
 import type { DescriptorReserve } from "./descriptor-reserve.js";
 import { DescriptorWaitlist } from "./descriptor-waitlist.js";
-import { eraseGroups } from "./group-eraser.js";
+import { type EraserParts, eraseGroups } from "./group-eraser.js";
 import { type GroupRecord, groupFileOf, isEmptied, writeGroupFiles } from "./group-files.js";
 import { type GroupPhases, OPEN, type Start } from "./group-phases.js";
+import type { GroupStopper } from "./group-stopper.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import type { Reopenings } from "./reopenings.js";
 
 const MAX_BATCH = 64;
 
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
+  readonly root: Pick<Root, "warning">;
+  readonly hostProcess: Pick<ProcessResources, "directory">;
   readonly phases: GroupPhases;
   readonly local: LocalGroups<Machine>;
-  readonly reopenings: Reopenings;
-  readonly reserve: DescriptorReserve;
-  readonly directory: () => Directory | null;
-  readonly isStopped: () => boolean;
+  readonly reopenings: Pick<Reopenings, "failed" | "succeeded">;
+  readonly reserve: Pick<DescriptorReserve, "allows" | "isIntact">;
+  readonly stopper: Pick<GroupStopper, "has">;
+  readonly eraser: EraserParts<Machine>;
   /** Closes the state machine of a removed group with this name. */
   readonly freeName: (name: string) => void;
   /** The group's core is about to start. */
   readonly onResuming: (group: number) => void;
-  readonly warn: (message: string) => void;
 }
 
 export class GroupStarter<Machine extends StateMachine> {
@@ -49,11 +51,12 @@ export class GroupStarter<Machine extends StateMachine> {
   readonly #waitlist: DescriptorWaitlist;
 
   constructor(parts: Parts<Machine>) {
+    const { clock, root, local, phases, reserve } = parts;
     this.#parts = parts;
-    this.#timers = new Timers(parts.clock);
+    this.#timers = new Timers(clock);
     this.#nextBatch = this.#timers.create();
     this.#retry = this.#timers.create();
-    this.#waitlist = new DescriptorWaitlist({ ...parts, onQueued: () => this.schedule() });
+    this.#waitlist = new DescriptorWaitlist({ clock, root, local, phases, reserve, onQueued: () => this.schedule() });
   }
 
   /** Call this after queueing groups. The batch starts in a later turn, so that it includes all groups of this one. */
@@ -63,19 +66,19 @@ export class GroupStarter<Machine extends StateMachine> {
 
   /** The folder tells the offline tools that this is a host, even if it runs no group. After a failure, the next start tries again. */
   makeGroupsFolder(): void {
-    const { disk, isStopped } = this.#parts;
+    const { disk, local } = this.#parts;
     const make = (): Task<void> => perform((done) => disk.makeDirectory(GROUPS_FOLDER, done));
-    if (!isStopped()) this.runBatch([], make, () => undefined);
+    if (!local.isStopped) this.runBatch([], make, () => undefined);
   }
 
   /** Takes away the node of a group for whose state machine startup had no file descriptors. */
   postponeAtStartup(group: number): void {
-    const { local, directory } = this.#parts;
+    const { local, hostProcess } = this.#parts;
     const hosted = local.get(group);
     // It may have been removed already.
     if (hosted === undefined) return;
     // A group that cannot be recovered must never start. It gets a new node, which reports why it cannot be opened.
-    if (directory()?.refuses(group) === true) local.add(hosted.record);
+    if (hostProcess.directory?.refuses(group) === true) local.add(hosted.record);
     else this.#postpone(hosted, startOfStored(hosted.record));
   }
 
@@ -94,16 +97,15 @@ export class GroupStarter<Machine extends StateMachine> {
   }
 
   /** Returns once none of these groups is in a batch, which writes its file and adds it to the directory. */
-  *awaitBatchOf(groups: readonly number[]): Task<void> {
-    if (this.#batch.some(({ group }) => groups.includes(group)))
-      yield* perform((done) => this.#batches.whenIdle(() => done(null)));
+  *awaitBatchOf(isMeant: (group: number) => boolean): Task<void> {
+    if (this.#batch.some(({ group }) => isMeant(group))) yield* perform((done) => this.#batches.whenIdle(() => done(null)));
   }
 
-  /** Calls back once the batch in progress has ended. */
-  close(done: () => void): void {
+  /** Returns once the batch in progress has ended. */
+  *close(): Task<void> {
     this.#timers.stop();
     this.#waitlist.close();
-    this.#batches.whenIdle(done);
+    yield* perform((done) => this.#batches.whenIdle(() => done(null)));
   }
 
   /** Runs work that writes the files of `records`. It overlaps with no start of a group, and with no removal of these groups. */
@@ -120,9 +122,9 @@ export class GroupStarter<Machine extends StateMachine> {
   }
 
   #startBatch(): void {
-    const { phases, isStopped } = this.#parts;
+    const { phases, local } = this.#parts;
     // A batch in progress schedules the next one when it ends.
-    if (this.#batches.isBusy || isStopped()) return;
+    if (this.#batches.isBusy || local.isStopped) return;
     const starts: Start[] = [];
     for (const start of phases.startsIn("queued")) {
       starts.push(start);
@@ -131,7 +133,7 @@ export class GroupStarter<Machine extends StateMachine> {
     if (starts.length === 0) return;
     for (const start of starts) phases.enter(start.record.group, { ...start, is: "writingFile" });
     const ended = (error: Error | null): void => {
-      if (isStopped()) return;
+      if (local.isStopped) return;
       if (error !== null) this.#retryLater(starts, error.message);
       this.#waitlist.afterBatch(starts);
     };
@@ -139,8 +141,8 @@ export class GroupStarter<Machine extends StateMachine> {
   }
 
   *#writeAndStart(batch: readonly Start[]): Task<void> {
-    const { disk, local, directory, isStopped } = this.#parts;
-    const failures = yield* eraseGroups(this.#parts, recordsOf(batch), "starts");
+    const { disk, local, hostProcess, eraser } = this.#parts;
+    const failures = yield* eraseGroups(eraser, recordsOf(batch), "starts");
     const starts = batch.filter(({ record }) => !failures.has(record.group));
     const files = starts.map(({ record }) => {
       const tombstone = local.tombstones.get(record.group);
@@ -149,7 +151,7 @@ export class GroupStarter<Machine extends StateMachine> {
     yield* writeGroupFiles(disk, files);
     for (const { record, tombstone } of files) if (tombstone !== null) local.tombstones.set(record.group, tombstone);
     const groups = starts.map(({ record }) => record.group);
-    yield* directory()?.readLogs(groups, isStopped) ?? [];
+    yield* hostProcess.directory?.readLogs(groups, () => local.isStopped) ?? [];
     const tasks = starts.map((start) => () => this.#start(start));
     yield* together(tasks, tasks.length);
     const [failure] = failures.values();
@@ -172,11 +174,13 @@ export class GroupStarter<Machine extends StateMachine> {
    * failure, the group is queued again, and the error is thrown.
    */
   *#load(start: Start): Task<HostedGroup<Machine> | null> {
-    const { phases, local, isStopped, freeName } = this.#parts;
+    const { phases, local, stopper, freeName } = this.#parts;
     const { record } = start;
-    const directory = this.#parts.directory();
+    const { directory } = this.#parts.hostProcess;
     const isRemoved = (): boolean => phases.of(record.group).is === "absent";
-    if (directory === null || isStopped() || isRemoved()) return null;
+    if (directory === null || local.isStopped || isRemoved()) return null;
+    invariant(!stopper.has(record.group), "a removed group never runs again", `group ${record.group}`);
+    invariant(local.get(record.group) === undefined, "a group starts only without a node", `group ${record.group}`);
     freeName(record.name);
     phases.enter(record.group, { ...start, is: "loading" });
     const hosted = local.add(record, !local.startsAsMember(record));
@@ -220,7 +224,7 @@ export class GroupStarter<Machine extends StateMachine> {
 
   /** Delays those groups of a failed batch that it has left unfinished. One that was closed waits for a further message. */
   #retryLater(batch: readonly Start[], failure: string): void {
-    const { clock, phases, reopenings, warn } = this.#parts;
+    const { clock, root, phases, reopenings } = this.#parts;
     const failed = batch.filter(({ record }) => ["writingFile", "queued"].includes(phases.of(record.group).is));
     if (failed.length === 0) return;
     for (const start of failed) {
@@ -232,7 +236,7 @@ export class GroupStarter<Machine extends StateMachine> {
       for (const start of phases.startsIn("retrying")) phases.enter(start.record.group, { ...start, is: "queued" });
       this.schedule();
     });
-    warn(`${cannotStartText(recordsOf(failed), failure)}; retrying`);
+    root.warning(`${cannotStartText(recordsOf(failed), failure)}; retrying`);
   }
 
   #postpone(hosted: HostedGroup<Machine>, start: Start): void {

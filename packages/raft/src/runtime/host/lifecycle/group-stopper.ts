@@ -1,13 +1,14 @@
 /**
- * Keeps the groups that are being removed stopped, also across restarts, and holds back their deletion until the list has freed them.
- * ../list/removals.ts sends the reports, each of which promises that this host never runs the group again.
+ * Keeps the groups that are being removed stopped, also across restarts. ../list/removals.ts sends the reports, each of which
+ * promises that this host never runs the group again.
  *
- * One file has the reports on all such groups, so a batch of any size needs two syncs. A report leaves the file only once a removal
- * marker (removal-markers.ts) keeps the group from starting.
+ * One file has the reports on all such groups, so a batch of any size needs two syncs. A report leaves the file only once the
+ * removal fence (removal-fence.ts) keeps the group from starting.
  *
  * File: magic u32, format u16, length u32, crc32c u32, then the reports as in the note `groupsStopped`, without a count.
  */
 import { ByteReader, decoding } from "../../../core/bytes.js";
+import { invariant } from "../../../core/invariants.js";
 import type { Index } from "../../../core/types.js";
 import { crc32c } from "../../crc32c.js";
 import type { Group } from "../../group/group.js";
@@ -15,23 +16,20 @@ import { encodeChecked, PREFIX_BYTES } from "../../log/checked-fields.js";
 import { ifThere, readWhole } from "../../log/read.js";
 import { REMEDY } from "../../log/remedy.js";
 import { remove, replaceFile } from "../../log/replace-file.js";
-import type { Disk, Ports } from "../../ports.js";
+import type { Disk } from "../../ports.js";
 import { GROUPS_FOLDER } from "../../process/group-folders.js";
-import { OneByOne, perform, type Task } from "../../task.js";
-import { type Timer, Timers } from "../../timers.js";
-import type { StopReport } from "../../wire/host-notes.js";
-import { stopReport } from "../../wire/host-notes.js";
-import { RETRY_MICROS } from "../host-view.js";
+import { perform, type Task } from "../../task.js";
+import type { StopReport } from "../../wire/notes.js";
+import { stopReport } from "../../wire/payload.js";
 import type { GroupList } from "../list/group-list.js";
 import { reportOf } from "../locating/group-reports.js";
+import { BatchWorker, type WorkerParts } from "./batch-worker.js";
 import { isStarting, onDiskIn, type Phase, reportIn } from "./group-phases.js";
-import { closeNodes, type Remains } from "./group-remover.js";
+import type { RemovalFence } from "./removal-fence.js";
 
 const FILE = `${GROUPS_FOLDER}/stopped`;
 const MAGIC = 0x504f5453;
 const FORMAT = 1;
-/** Most groups are freed sooner than this, and group-remover.ts then closes them. */
-const CLOSE_AFTER_MICROS = 1_000_000;
 
 /** The reports that are durable, numbered from 1 in the order in which they became so. */
 export interface DurableStops {
@@ -44,17 +42,13 @@ interface Stop {
   readonly report: StopReport;
   /** Null until it is durable. */
   number: number | null;
-  /** Null if this host has nothing of the group. */
-  remains: Remains | null;
   /** An index at which the list had freed the group. */
   freedAt: Index | null;
 }
 
-interface Parts extends Pick<Ports, "clock" | "disk"> {
-  readonly isStopped: () => boolean;
-  /** Returns once none of these groups is still being started. */
-  readonly awaitStart: (groups: readonly number[]) => Task<void>;
-  readonly warn: (message: string) => void;
+interface Parts extends WorkerParts {
+  readonly disk: Disk;
+  readonly fence: Pick<RemovalFence, "durable">;
   /** Further reports are durable. */
   readonly onStopped: () => void;
 }
@@ -63,32 +57,22 @@ export class GroupStopper implements DurableStops {
   count = 0;
   readonly #parts: Parts;
   readonly #stops = new Map<number, Stop>();
-  /** The nodes that `#closeNodes` has yet to take. */
-  readonly #unclosed = new Map<number, Group>();
   /** The `lastRemoval` of the list at the last `takeFreed`. */
   #freedThrough: Index = 0;
   #isFolderDurable = false;
-  readonly #writes = new OneByOne();
-  /** True while a write has yet to take the reports. Further ones join that write. */
-  #isWriteOpen = false;
-  readonly #closings = new OneByOne();
-  readonly #timers: Timers;
-  readonly #nextWrite: Timer;
-  readonly #nextClosing: Timer;
+  readonly #writes: BatchWorker;
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#timers = new Timers(parts.clock);
-    this.#nextWrite = this.#timers.create();
-    this.#nextClosing = this.#timers.create();
+    const explain = (cause: string): string => `the removal of groups cannot be recorded in ${FILE}: ${cause}`;
+    this.#writes = new BatchWorker(parts, () => this.#write(), explain);
   }
 
-  /** Call this at startup, once the folder is synced, and before any group gets a node. */
-  *load(): Task<void> {
-    for (const report of yield* readStops(this.#parts.disk)) {
-      this.count += 1;
-      this.#stops.set(report.group, { report, number: this.count, remains: { node: null, mayHaveFile: true }, freedAt: null });
-    }
+  /** Returns the groups that are stopped. Call this at startup, once the folder is synced, and before any group gets a node. */
+  *load(): Task<Iterable<number>> {
+    for (const report of yield* readStops(this.#parts.disk))
+      this.#stops.set(report.group, { report, number: ++this.count, freedAt: null });
+    return this.#stops.keys();
   }
 
   has(group: number): boolean {
@@ -101,62 +85,39 @@ export class GroupStopper implements DurableStops {
   }
 
   /** Records a group that has just stopped. */
-  add(report: StopReport, remains: Remains | null): void {
-    this.#stops.set(report.group, { report, number: null, remains, freedAt: null });
-    this.#nextWrite.nextTurnIfIdle(() => this.#openWrite());
-    if (remains?.node == null) return;
-    this.#unclosed.set(report.group, remains.node);
-    this.#nextClosing.startIfIdle(CLOSE_AFTER_MICROS, () => this.#closeNodes());
+  add(report: StopReport): void {
+    invariant(!this.has(report.group), "a stop report never changes", `group ${report.group}`);
+    this.#stops.set(report.group, { report, number: null, freedAt: null });
+    if (!this.#writes.willRetry) this.#writes.request("nextTurn");
   }
 
-  /** Hands over what is left of the groups that the list has freed since the last call. */
-  *takeFreed(list: GroupList): Iterable<readonly [number, Remains]> {
+  /** The groups that the list has freed since the last call. */
+  *takeFreed(list: Pick<GroupList, "hasFreed" | "lastRemoval">): Iterable<number> {
     if (list.lastRemoval === this.#freedThrough) return;
     this.#freedThrough = list.lastRemoval;
     for (const [group, stop] of this.#stops) {
       if (stop.freedAt !== null || !list.hasFreed(group)) continue;
       stop.freedAt = list.lastRemoval;
-      this.#unclosed.delete(group);
-      if (stop.remains !== null) yield [group, stop.remains];
+      yield group;
     }
   }
 
   /** Every removal up to this index of the list is permanent. */
   forgetThrough(index: Index): void {
+    const { durable } = this.#parts.fence;
+    invariant(index <= durable, "a removal is confirmed only once it is durable", `${index} > ${durable}`);
     const { size } = this.#stops;
     for (const [group, { freedAt }] of this.#stops) if (freedAt !== null && freedAt <= index) this.#stops.delete(group);
-    if (size > 0 && this.#stops.size === 0) this.#openWrite();
+    if (size > 0 && this.#stops.size === 0) this.#writes.request("now");
   }
 
-  /** Calls back once nothing uses the disk any more. */
-  close(done: () => void): void {
-    this.#timers.stop();
-    const nodes = [...this.#stops.values()].flatMap(({ remains }) => remains?.node ?? []);
-    this.#closings.run(
-      function* () {
-        for (const node of nodes) yield* perform((closed) => node.close(() => closed(null)));
-      },
-      () => this.#writes.whenIdle(done),
-    );
-  }
-
-  #openWrite(): void {
-    if (this.#isWriteOpen) return;
-    this.#isWriteOpen = true;
-    this.#writes.run(
-      () => this.#write(),
-      (error) => {
-        if (error === null || this.#parts.isStopped()) return;
-        this.#parts.warn(`the removal of groups cannot be recorded in ${FILE}: ${error.message}; retrying`);
-        this.#nextWrite.startIfIdle(RETRY_MICROS, () => this.#openWrite());
-      },
-    );
+  close(): Task<void> {
+    return this.#writes.close();
   }
 
   *#write(): Task<void> {
-    const { disk, isStopped, onStopped } = this.#parts;
-    this.#isWriteOpen = false;
-    if (isStopped()) return;
+    const { disk, local, onStopped } = this.#parts;
+    if (local.isStopped) return;
     const stops = [...this.#stops.values()];
     // If a crash brings the file back, its groups are only removed again.
     if (stops.length === 0) return yield* remove(disk, FILE);
@@ -170,19 +131,7 @@ export class GroupStopper implements DurableStops {
     });
     yield* replaceFile(disk, FILE, content);
     for (const stop of stops) stop.number ??= ++this.count;
-    if (!isStopped()) onStopped();
-  }
-
-  /** A removal can wait for days. Until its node is closed, a group holds file descriptors, and its segments of the shared log. */
-  #closeNodes(): void {
-    const { clock, awaitStart } = this.#parts;
-    const [groups, nodes] = [[...this.#unclosed.keys()], [...this.#unclosed.values()]];
-    this.#unclosed.clear();
-    const close = function* (): Task<void> {
-      yield* awaitStart(groups);
-      yield* closeNodes(clock, nodes);
-    };
-    this.#closings.run(close, () => undefined);
+    if (!local.isStopped) onStopped();
   }
 }
 

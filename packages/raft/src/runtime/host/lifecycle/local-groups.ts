@@ -14,10 +14,10 @@ import { listOf, ownIdOf, type Root } from "../host-view.js";
 import { standInId } from "../list/stand-in.js";
 import { lacksKind } from "../objects/names.js";
 import { ForeignNodes, type HoldWeakly } from "./foreign-nodes.js";
-import { type GroupRecord, isEmptied, markerFileOf, type StoredTombstone } from "./group-files.js";
+import { fenceFileOf, type GroupRecord, isEmptied, type StoredTombstone } from "./group-files.js";
 import { type GroupPhases, OPEN } from "./group-phases.js";
 import { OpenWaiters } from "./open-waiters.js";
-import type { RemovalMarkers } from "./removal-markers.js";
+import type { RemovalFence } from "./removal-fence.js";
 
 /** No group starts, and the host does not close, while it waits for `durable.destroy`. */
 const DESTROY_WAIT_MICROS = 5_000_000;
@@ -42,9 +42,9 @@ type NewNode<Machine extends StateMachine> = (record: GroupRecord, isForeign: bo
 
 interface Parts<Machine extends StateMachine> {
   readonly root: Root;
-  readonly census: GroupCensus;
+  readonly census: Pick<GroupCensus, "add" | "delete">;
   readonly phases: GroupPhases;
-  readonly markers: RemovalMarkers;
+  readonly fence: Pick<RemovalFence, "atStartup">;
   readonly newNode: NewNode<Machine>;
   readonly holdWeakly: HoldWeakly;
   readonly kinds: ReadonlyMap<string, unknown>;
@@ -78,6 +78,11 @@ export class LocalGroups<Machine extends StateMachine> {
 
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  /** Group 0 holds the lock of the directory, so nothing may be written once it has stopped, or the host is closing. */
+  get isStopped(): boolean {
+    return this.#isClosed || this.#parts.root.hasStopped;
   }
 
   get all(): Iterable<HostedGroup<Machine>> {
@@ -146,14 +151,14 @@ export class LocalGroups<Machine extends StateMachine> {
 
   /** True after a restart, while the list may still have groups whose removal this host has confirmed. */
   get isListStale(): boolean {
-    const { root, markers } = this.#parts;
+    const { root, fence } = this.#parts;
     const list = listOf(root);
-    return list === "notStarted" ? markers.atStartup > 0 : markers.atStartup > list.knownThrough;
+    return list === "notStarted" ? fence.atStartup > 0 : fence.atStartup > list.knownThrough;
   }
 
   #reasonForDelay(group: number): string {
-    const { root, phases, markers } = this.#parts;
-    const staleList = `its list of groups has not reached the removal marker ${markerFileOf(markers.atStartup)}. If that marker was copied from another directory, stop the host and move it aside`;
+    const { root, phases, fence } = this.#parts;
+    const staleList = `its list of groups has not reached the removal marker ${fenceFileOf(fence.atStartup)}. If that marker was copied from another directory, stop the host and move it aside`;
     const cause = phases.failureOf(group) ?? (this.isListStale ? staleList : root.health.stall);
     if (cause !== null) return `this host has not been able to start it yet: ${cause}`;
     const starting = phases.count("queued", "writingFile", "loading");

@@ -1,9 +1,11 @@
 /**
  * Keeps a host's groups in step with the group list, regardless of which host changed it. For each group that may be affected, it asks
  * reconcile-rules.ts for the next step, and records the result as the group's phase (group-phases.ts). group-starter.ts then starts the
- * queued groups. A removed group stops in the turn that applies its removal. group-stopper.ts keeps it stopped until the list frees
- * it, and group-remover.ts does the rest. group-closer.ts closes the groups that have moved away, and exclusions.ts has their data
- * deleted.
+ * queued groups. A replica ends in one of three ways, each with its own durable form:
+ *
+ * - A group that is being removed stops in the turn that applies that. Its stop report keeps it stopped (group-stopper.ts).
+ * - Once the list has freed it, group-remover.ts deletes it, and the removal fence keeps it from returning (removal-fence.ts).
+ * - A group that has moved away is closed (group-closer.ts), and exclusions.ts has its data deleted. Its own file records both.
  *
  * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `dropUnusableNodes` follow in either order.
  */
@@ -13,10 +15,10 @@ import type { Index } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
 import type { Ports } from "../../ports.js";
-import type { ClosedGroups, Directory, FindGroup } from "../../process/data-directory.js";
-import type { Exchange } from "../../process/exchange.js";
+import type { ClosedGroups, FindGroup } from "../../process/data-directory.js";
 import type { IdleData } from "../../process/many-groups.js";
-import type { Task } from "../../task.js";
+import type { ProcessResources } from "../../process/process-resources.js";
+import { runTask, type Task } from "../../task.js";
 import type { Summoner } from "../../wire/messages.js";
 import type { GroupCensus } from "../health/group-census.js";
 import { listOf, type Root } from "../host-view.js";
@@ -32,7 +34,7 @@ import { type DurableStops, GroupStopper, isAboutToLoad, stopReportOf } from "./
 import { findIdleData } from "./idle-data.js";
 import type { LocalGroups } from "./local-groups.js";
 import { type LocalView, type Step, stepFor } from "./reconcile-rules.js";
-import type { RemovalMarkers } from "./removal-markers.js";
+import type { RemovalFence } from "./removal-fence.js";
 import { Reopenings } from "./reopenings.js";
 
 /** While this many groups are `needed`, a message for a further one is forgotten, until Raft repeats it. */
@@ -40,14 +42,12 @@ const MAX_NEEDED = 10_000;
 
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
   readonly root: Root;
-  readonly exchange: Exchange;
-  readonly census: GroupCensus;
+  readonly census: Pick<GroupCensus, "nonMembers">;
   readonly local: LocalGroups<Machine>;
   readonly phases: GroupPhases;
   readonly reserve: DescriptorReserve;
-  readonly markers: RemovalMarkers;
-  /** Null until group 0 has opened it. */
-  readonly directory: () => Directory | null;
+  readonly fence: RemovalFence;
+  readonly hostProcess: Pick<ProcessResources, "directory">;
   /** Every removal up to this index of the group list is now durable. */
   readonly onRemoved: (through: Index) => void;
   /** Returns once no restore writes the files of these groups. */
@@ -73,30 +73,32 @@ export class Reconciler<Machine extends StateMachine> {
   #reviewed: { readonly list: GroupList; readonly through: Index } | null = null;
 
   constructor(parts: Parts<Machine>) {
-    this.#parts = parts;
-    this.#phases = parts.phases;
-    const { root, local } = parts;
-    // Group 0 holds the lock of the directory, so nothing may be written once it has stopped.
-    const isStopped = (): boolean => local.isClosed || root.hasStopped;
-    const shared = { ...parts, reopenings: this.#reopenings, isStopped, warn: (message: string) => root.warning(message) };
-    this.#starter = new GroupStarter({
-      ...shared,
+    const { clock, disk, root, hostProcess, census, local, phases, reserve, fence, endFills, onRemoved, onStopped } = parts;
+    const reopenings = this.#reopenings;
+    const eraser = { clock, disk, local, directory: () => hostProcess.directory, isStopped: () => local.isStopped };
+    const stopper = new GroupStopper({ clock, disk, root, local, fence, onStopped });
+    const starter = new GroupStarter({
+      clock,
+      disk,
+      root,
+      hostProcess,
+      local,
+      phases,
+      reopenings,
+      reserve,
+      stopper,
+      eraser,
+      // These two parts need the starter, so they do not exist yet.
       freeName: (name) => this.#remover.freeName(name),
       onResuming: (group) => this.exclusions.resuming(group),
     });
-    const starter = this.#starter;
-    const awaitStart = function* (groups: readonly number[]): Task<void> {
-      yield* parts.endFills((group) => groups.includes(group));
-      yield* starter.awaitBatchOf(groups);
-    };
-    const onRemoved = (through: Index): void => {
-      this.#stopper.forgetThrough(through);
-      parts.onRemoved(through);
-    };
-    this.#stopper = new GroupStopper({ ...shared, awaitStart });
-    this.#remover = new GroupRemover({ ...shared, awaitStart, onRemoved });
-    this.#closer = new GroupCloser({ ...shared, starter: this.#starter });
-    this.exclusions = new Exclusions({ ...shared, starter: this.#starter });
+    this.#parts = parts;
+    this.#phases = phases;
+    this.#stopper = stopper;
+    this.#starter = starter;
+    this.#remover = new GroupRemover({ clock, disk, root, hostProcess, local, fence, starter, stopper, endFills, onRemoved });
+    this.#closer = new GroupCloser({ clock, disk, root, hostProcess, census, local, phases, reopenings, starter });
+    this.exclusions = new Exclusions({ ...eraser, root, phases, reopenings, starter });
   }
 
   get stops(): DurableStops {
@@ -105,10 +107,10 @@ export class Reconciler<Machine extends StateMachine> {
 
   /** Called at startup, before the log is read. Gives a node to each group that has a file and is not closed, and passes it to `find`. */
   *findGroups(find: FindGroup): Task<ClosedGroups> {
-    const { disk, local, markers, reserve } = this.#parts;
+    const { disk, local, fence, reserve } = this.#parts;
     const found = yield* readGroupFiles(disk);
-    markers.load(found.markers);
-    yield* this.#stopper.load();
+    fence.load(found.markers);
+    for (const group of yield* this.#stopper.load()) this.#remover.hold(group, { node: null, mayHaveFile: true });
     const files = found.files.filter(({ record }) => !this.#stopper.has(record.group));
     const closed = new Map<number, () => Task<void>>();
     for (const { record, closedWith, tombstone } of files) {
@@ -133,7 +135,7 @@ export class Reconciler<Machine extends StateMachine> {
 
   /** The log has been read by now, and may have entries of groups whose file is gone. */
   #beforeFirstReview(): void {
-    for (const group of this.#parts.directory()?.unclaimed() ?? []) this.#noteLeftovers(group);
+    for (const group of this.#parts.hostProcess.directory?.unclaimed() ?? []) this.#noteLeftovers(group);
     this.#starter.makeGroupsFolder();
   }
 
@@ -159,7 +161,7 @@ export class Reconciler<Machine extends StateMachine> {
 
   #reconcile(groups: Iterable<number>, list: GroupList): void {
     const { local } = this.#parts;
-    const freed = new Map(this.#stopper.takeFreed(list));
+    const freed = [...this.#stopper.takeFreed(list)];
     for (const group of groups) {
       if (list.hasRemoved(group)) local.foreign.end(group);
       // After a restart, the list may still have a group that this host has stopped.
@@ -172,16 +174,16 @@ export class Reconciler<Machine extends StateMachine> {
       this.#stoppedLater.delete(group);
       const report = list.isRemoving(group) ? stopReportOf(group, phase, node) : null;
       const isEnded = this.#advance(group, list) === "remove";
-      const remains = isEnded ? { node: local.end(group), mayHaveFile: onDiskIn(phase) === "file" } : null;
+      if (isEnded) this.#remover.hold(group, { node: local.end(group), mayHaveFile: onDiskIn(phase) === "file" });
       invariant(
         report === null || local.get(group) === undefined,
         "a group is reported only once it has stopped",
         () => `group ${group}`,
       );
-      if (report !== null) this.#stopper.add(report, remains);
-      else if (remains !== null) freed.set(group, remains);
+      if (report !== null) this.#stopper.add(report);
+      else if (isEnded) freed.push(group);
     }
-    for (const group of freed.keys()) invariant(list.hasFreed(group), "only a freed group is deleted", () => `group ${group}`);
+    for (const group of freed) invariant(list.hasFreed(group), "only a freed group is deleted", () => `group ${group}`);
     local.waiters.settleRemoved();
     this.#remover.remove(freed, list.lastRemoval);
     this.#starter.schedule();
@@ -215,14 +217,14 @@ export class Reconciler<Machine extends StateMachine> {
 
   /** Moves a group to the phase that the list calls for. After `remove`, the caller must dispose of its node and files. */
   #advance(group: number, list: GroupList, isSummoned = false): Step {
-    const { local, markers } = this.#parts;
+    const { local, fence } = this.#parts;
     const phase = this.#phases.of(group);
     const record = list.get(group);
     const step = stepFor(group, list, {
       presence: presenceIn(phase),
       isNeeded:
         isSummoned || phase.is === "needed" || isStarting(phase) || (record !== undefined && local.startsAsMember(record)),
-      marker: markers.highest,
+      fence: fence.highest,
     });
     const next = phaseAfter(step, phase, record);
     if (step === "remove") this.#reopenings.forget(group);
@@ -272,7 +274,10 @@ export class Reconciler<Machine extends StateMachine> {
 
   /** Calls back once all pending writes have finished. */
   close(done: () => void): void {
-    this.#starter.close(() => this.#stopper.close(() => this.#remover.close(done)));
+    const parts = [this.#starter, this.#remover, this.#stopper];
+    runTask(function* () {
+      for (const part of parts) yield* part.close();
+    }, done);
   }
 }
 

@@ -6,46 +6,44 @@ import { ifThere, listFolder } from "../../log/read.js";
 import { remove } from "../../log/replace-file.js";
 import type { Disk } from "../../ports.js";
 import { folderOf, snapshotFolderOf } from "../../process/group-folders.js";
-import { asError, OneByOne, perform, type Task } from "../../task.js";
+import { asError, perform, type Task } from "../../task.js";
+import { BatchWorker, type WorkerParts } from "./batch-worker.js";
 import { groupFileOf } from "./group-files.js";
 
 const MAX_NAMED = 3;
 
-export class Sweeper {
-  readonly #disk: Disk;
-  readonly #isStopped: () => boolean;
-  readonly #warn: (message: string) => void;
-  readonly #groups = new Set<number>();
-  readonly #failed = new Set<number>();
-  readonly #runs = new OneByOne();
+interface Parts extends WorkerParts {
+  readonly disk: Disk;
+}
 
-  constructor(disk: Disk, isStopped: () => boolean, warn: (message: string) => void) {
-    this.#disk = disk;
-    this.#isStopped = isStopped;
-    this.#warn = warn;
+export class Sweeper {
+  readonly #parts: Parts;
+  readonly #groups = new Set<number>();
+  /** They are not tried again before the next start. */
+  readonly #failed = new Set<number>();
+  readonly #sweeps: BatchWorker;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#sweeps = new BatchWorker(parts, () => this.#sweep());
   }
 
   /** The group's file must be durably gone, and its snapshot store closed. */
   add(group: number): void {
-    // A sweep in progress also visits the groups that are added meanwhile.
-    const isRunning = this.#groups.size > 0;
     this.#groups.add(group);
-    if (!isRunning)
-      this.#runs.run(
-        () => this.#sweep(),
-        () => undefined,
-      );
+    this.#sweeps.request("now");
   }
 
   get unswept(): readonly number[] {
     return [...this.#groups, ...this.#failed];
   }
 
-  whenIdle(done: () => void): void {
-    this.#runs.whenIdle(done);
+  close(): Task<void> {
+    return this.#sweeps.close();
   }
 
   *#sweep(): Task<void> {
+    const { disk, root, local } = this.#parts;
     const failures: string[] = [];
     for (const group of this.#groups) {
       try {
@@ -56,30 +54,30 @@ export class Sweeper {
       }
       this.#groups.delete(group);
     }
-    if (failures.length === 0 || this.#isStopped()) return;
+    if (failures.length === 0 || local.isStopped) return;
     const more = failures.length > MAX_NAMED ? ` and ${failures.length - MAX_NAMED} more` : "";
-    this.#warn(
-      `${this.#disk.location} has folders of removed groups that cannot be deleted: ${failures.slice(0, MAX_NAMED).join(", ")}${more}. Move them aside, or fix the cause, and restart this host`,
+    root.warning(
+      `${disk.location} has folders of removed groups that cannot be deleted: ${failures.slice(0, MAX_NAMED).join(", ")}${more}. Move them aside, or fix the cause, and restart this host`,
     );
   }
 
   /** Only snapshots are deleted. Anything else in the folder is not ours, and keeps it. */
   *#delete(group: number): Task<void> {
-    const disk = this.#disk;
+    const { disk, local } = this.#parts;
     const [folder, snapshots] = [folderOf(group), snapshotFolderOf(group)];
-    if (this.#isStopped()) return;
+    if (local.isStopped) return;
     const files = (yield* listFolder(disk, snapshots)).map((name) => `${snapshots}/${name}`);
     let failure: Error | null = null;
     for (const path of [...files, `${groupFileOf(group)}.tmp`]) {
       try {
-        if (!this.#isStopped()) yield* remove(disk, path);
+        if (!local.isStopped) yield* remove(disk, path);
       } catch (error) {
         failure ??= asError(error);
       }
     }
     if (failure !== null) throw failure;
     for (const path of [snapshots, folder])
-      if (!this.#isStopped() && disk.removeDirectory !== undefined)
+      if (!local.isStopped && disk.removeDirectory !== undefined)
         yield* ifThere(perform((done) => disk.removeDirectory?.(path, done)));
   }
 }

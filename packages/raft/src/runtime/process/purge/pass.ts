@@ -8,7 +8,7 @@
  * 5. A few replicas at a time store their state twice, so that repair still has two snapshots. They then delete their older snapshots,
  *    and drop the entries before the new ones, even those that a follower needs, unless it is catching up.
  * 6. The log moves what is left in the sealed segments to its end, and deletes them, including one that it has kept for recycling.
- * 7. A host empties its removal marker, which has the name of a removed group.
+ * 7. A host empties its removal fence, which has the name of a removed group.
  *
  * Each step is one that a member also takes for other reasons, so a crash needs no recovery of its own, and no format is new.
  */
