@@ -175,6 +175,12 @@ describe("the source tree", () => {
     expect(wrongInLayers("group", upward)).toEqual([expect.stringContaining("snapshots may not import driver")]);
   });
 
+  it("follows the order of a host's layers", () => {
+    expect(wrongInLayers("host", sources)).toEqual([]);
+    const upward = new Map([["packages/raft/src/runtime/host/list/a.ts", 'import type { A } from "../routing/call.js";']]);
+    expect(wrongInLayers("host", upward)).toEqual([expect.stringContaining("list may not import routing")]);
+  });
+
   it("follows the order of the machine's layers", () => {
     expect(wrongInLayers("machine", sources)).toEqual([]);
   });

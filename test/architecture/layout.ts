@@ -139,10 +139,17 @@ const GROUP_PARTS: readonly Part[] = Object.values(GROUP_LAYERS)
   .reverse()
   .map((part, layer) => ({ part, layer, files: new RegExp(`^${part}[./]`) }));
 
+/** The parts of runtime/host from the bottom. */
+const HOST_PARTS: readonly Part[] = [
+  ...["list", "common", "lifecycle", "health", "locating", "placement", "departures"],
+  ...["groups", "objects", "routing", "rebuilding", "backups", "group-host"],
+].map((part, layer) => ({ part, layer, files: new RegExp(`^${part}[./]`) }));
+
 /** The folders that are arranged in layers. */
 export const LAYERED = {
   runtime: { folder: "packages/raft/src/runtime/", parts: RUNTIME_PARTS },
   group: { folder: "packages/raft/src/runtime/group/", parts: GROUP_PARTS },
+  host: { folder: "packages/raft/src/runtime/host/", parts: HOST_PARTS },
   machine: { folder: "packages/raft/src/machine/", parts: MACHINE_PARTS },
   client: { folder: "packages/quorate/src/client/", parts: CLIENT_PARTS },
 };

@@ -140,9 +140,9 @@ async function open<Machine extends StateMachine>(
     log("warn", `the recovery goes ahead without checking for a working cluster, because discovery failed: ${message}`),
   );
   const clock = createClock();
-  const objection = () => findWorkingCluster(settings, { clock, lookup: lookupBeforeRecovery, probe: createProber(options) });
+  const findObstacle = () => findWorkingCluster(settings, { clock, lookup: lookupBeforeRecovery, probe: createProber(options) });
   const recovery = await finishRecovery(options.directory, BEFORE_RECOVERY, (done) =>
-    runTask<string | null>(objection, done),
+    runTask<string | null>(findObstacle, done),
   ).catch((error: unknown) => {
     throw asOpeningError("dataDirectory", asError(error));
   });

@@ -41,7 +41,7 @@ function applyHook(ports: Ports, { wrapPorts, keepsNoBuffers = false }: Hooks, o
 
   const option = (["secret", "tls"] as const).find((each) => options[each] !== undefined);
   if (option === undefined) return wrapped;
-  const objection = (): Error | null =>
+  const refusal = (): Error | null =>
     usesBuiltIn
       ? null
       : invalidOption(
@@ -49,15 +49,15 @@ function applyHook(ports: Ports, { wrapPorts, keepsNoBuffers = false }: Hooks, o
           undefined,
           "does not protect this node's messages, because wrapPorts replaced the built-in transport: remove the option, and authenticate and encrypt peer connections in your own transport",
         );
-  return { ...wrapped, transport: guarded(wrapped.transport, objection) };
+  return { ...wrapped, transport: guarded(wrapped.transport, refusal) };
 }
 
 /** Unlike `overriding`, this looks up a method on each call, because a program may replace it later to inject a fault. */
-function guarded(transport: Transport, objection: () => Error | null): Transport {
+function guarded(transport: Transport, refusal: () => Error | null): Transport {
   const start = (handler: TransportHandler): void => {
     // A wrapper may start the built-in transport late, so only now is it certain that the program has replaced it.
     const listening = (): void => {
-      const error = objection();
+      const error = refusal();
       if (error === null) handler.listening();
       else handler.failed(error);
     };

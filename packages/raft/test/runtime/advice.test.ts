@@ -109,7 +109,7 @@ test("the status and errors say why the last dial failed, until the peer connect
   for (const name of "ac") cluster.kill(name);
   cluster.run(2500);
   expect(peer()?.dialFailure).toBe("connection refused");
-  expect(host.blocker).toContain("c at c:7000: connection refused");
+  expect(host.obstacle).toContain("c at c:7000: connection refused");
   cluster.restart("c", {}, "kept");
   expect(peer()).not.toHaveProperty("dialFailure");
 });
@@ -193,7 +193,7 @@ test.each([
   for (const each of "ac") cluster.kill(each);
   cluster.run(afterMs);
   const { host } = cluster.node(name);
-  const reason = host.readiness.blocker;
+  const reason = host.readiness.obstacle;
   expect(reason).toMatch(expected);
   const proposal = cluster.propose(name, 100);
   expect(() => cluster.result((done) => submitRead(host, "linearizable", 300, done))).toThrow(reason);

@@ -40,7 +40,7 @@ function alone(connected: () => string) {
   const work = new MembershipWork({
     group: {
       number: 0,
-      blocker: null,
+      obstacle: null,
       beforeChange: (_change, done) => done(),
       obstacleToChange: null,
       timers: new Timers(new StillClock()),

@@ -98,13 +98,13 @@ test.each([[["a"]], [THREE]])(
     nodes.run(500);
     expect(host.readiness.isReady).toBe(true);
     nodes.run(8000);
-    const reason = host.readiness.blocker;
+    const reason = host.readiness.obstacle;
     expect([host.readiness.isReady, reason]).toEqual([false, expect.stringMatching(/^the log is stalled.*the disk is slow/)]);
     expect(host.status().obstacles).toContain(reason);
     expect(events.filter((event) => event.type === "warning" && event.message === reason)).toHaveLength(1);
     virtualDisk.faults.extraSyncMicros = 0;
     nodes.until("it is ready again", () => host.readiness.isReady);
-    expect(host.blocker).toBeNull();
+    expect(host.obstacle).toBeNull();
   },
 );
 
@@ -114,7 +114,7 @@ test("a leader is never said to be catching up with the leader", () => {
   const { readiness } = nodes.node(leader).host;
   nodes.until("it is ready", () => readiness.isReady);
   for (const name of THREE) if (name !== leader) nodes.kill(name);
-  expect(readiness.blocker).toMatch(/^the member leads, but its reads do not complete/);
+  expect(readiness.obstacle).toMatch(/^the member leads, but its reads do not complete/);
 });
 
 describe("a readiness check that has just started", () => {
@@ -124,7 +124,7 @@ describe("a readiness check that has just started", () => {
     nodes.run(1000);
     for (const name of THREE) {
       const { readiness } = nodes.node(name).host;
-      expect([readiness.isReady, readiness.blocker]).toEqual([false, expect.stringContaining("has just started")]);
+      expect([readiness.isReady, readiness.obstacle]).toEqual([false, expect.stringContaining("has just started")]);
       nodes.until("it is ready", () => readiness.isReady);
     }
   });
@@ -134,7 +134,7 @@ describe("a readiness check that has just started", () => {
     const leader = nodes.lead();
     for (const name of THREE) if (name !== leader) nodes.kill(name);
     nodes.run(5000);
-    expect(nodes.node(leader).host.readiness.blocker).toMatch(/^no connection to/);
+    expect(nodes.node(leader).host.readiness.obstacle).toMatch(/^no connection to/);
   });
 
   test("stops saying so once its read is overdue", () => {
@@ -147,8 +147,8 @@ describe("a readiness check that has just started", () => {
     virtualDisk.faults.extraSyncMicros = 10_000_000;
     nodes.propose(leader, 20_000);
     nodes.run(100);
-    expect(host.readiness.blocker).toContain("has just started");
+    expect(host.readiness.obstacle).toContain("has just started");
     nodes.run(electionTimeoutMs);
-    expect([host.readiness.isReady, host.readiness.blocker]).toEqual([false, "the member is catching up with the leader"]);
+    expect([host.readiness.isReady, host.readiness.obstacle]).toEqual([false, "the member is catching up with the leader"]);
   });
 });

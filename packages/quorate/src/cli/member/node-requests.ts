@@ -2,7 +2,7 @@
 import { type ChangeOptions, type MembershipProgress, RaftError } from "@quorate/raft";
 import { CallError } from "../../client/index.js";
 import { remoteMembership } from "../../embedded/control/remote-membership.js";
-import { makeChange, objectionTo, viewOf, withSnapshots } from "../../server/http/members/changes.js";
+import { makeChange, refusalOf, viewOf, withSnapshots } from "../../server/http/members/changes.js";
 import { describeCallFailure } from "../calls/call-failure.js";
 import type { NodeClient } from "../calls/node-client.js";
 import type { NewHost } from "./new-hosts.js";
@@ -31,10 +31,10 @@ export function nodeRequests(node: NodeClient, directory: string, { newLearner, 
       );
       try {
         const { status, peerTls } = await node.describe(timeoutMs);
-        const check = (part: typeof change): string | null => objectionTo(part, status, peerTls, "the option tls");
+        const check = (part: typeof change): string | null => refusalOf(part, status, peerTls, "the option tls");
         const learners = newLearner === undefined ? [] : [newLearner];
-        const objection = check(change) ?? check({ kind: "add", members: learners, learner: true });
-        if (objection !== null) return { refused: objection };
+        const refusal = check(change) ?? check({ kind: "add", members: learners, learner: true });
+        if (refusal !== null) return { refused: refusal };
         isSent = true;
         const options = { ...given, timeoutMs };
         if (change.kind !== "remove" || newLearner === undefined) return { done: await makeChange(membership, change, options) };

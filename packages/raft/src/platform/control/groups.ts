@@ -4,7 +4,7 @@ import { promised } from "../../runtime/facade/promised.js";
 import { createRoute, type RoutedQuery, type RouteOptions, routedQueryOf } from "../../runtime/facade/route.js";
 import { deadline, submitRead } from "../../runtime/group/requests.js";
 import type { GroupHost } from "../../runtime/host/group-host.js";
-import type { GroupRecord } from "../../runtime/host/lifecycle/group-files.js";
+import type { GroupRecord } from "../../runtime/host/list/group-record.js";
 import type { GroupLocation } from "../../runtime/host/locating/location.js";
 import { INSPECTION, type Inspection } from "../../runtime/host/routing/inspection.js";
 import type { StateMachine } from "../../runtime/index.js";

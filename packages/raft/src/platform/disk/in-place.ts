@@ -35,21 +35,21 @@ export function prepareRecovery(directory: string, request: RecoveryRequest, rew
 }
 
 /**
- * Swaps in a prepared member, and keeps the old files in the subdirectory `previous`. `objection` may give a reason to
+ * Swaps in a prepared member, and keeps the old files in the subdirectory `previous`. `findObstacle` may give a reason to
  * discard the member instead. Rejects if a member is waiting and the directory is in use: the lock may be free a moment later, and
  * the old member must not start then.
  */
 export async function finishRecovery(
   directory: string,
   previous: string,
-  objection: (done: (error: Error | null, reason: string | null) => void) => void,
+  findObstacle: (done: (error: Error | null, reason: string | null) => void) => void,
 ): Promise<inPlace.RecoveryOutcome> {
   if (!existsSync(join(directory, PREPARED))) return null;
   const disk = createTreeDisk(directory);
   return await promised(function* () {
     yield* perform((done) => disk.lock(done));
     try {
-      return yield* inPlace.finishRecovery(disk, previous, () => call(objection));
+      return yield* inPlace.finishRecovery(disk, previous, () => call(findObstacle));
     } finally {
       yield* perform((done) => disk.unlock(done));
     }

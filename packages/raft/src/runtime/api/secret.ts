@@ -34,8 +34,8 @@ export function checkSecret(given: unknown, tlsOption: string | null): readonly 
   const texts: readonly unknown[] = Array.isArray(given) ? given : [given];
   if (!texts.every((text) => typeof text === "string")) throw wrong(`must be a string or a list of strings: ${GENERATE_HINT}`);
   for (const text of texts) {
-    const objection = objectionToText(text);
-    if (objection !== null) throw wrong(`${objection}. ${ROTATE_HINT}`);
+    const flaw = flawOf(text);
+    if (flaw !== null) throw wrong(`${flaw}. ${ROTATE_HINT}`);
   }
   const secrets = texts.flatMap(secretsIn);
   const [first, ...others] = secrets;
@@ -62,7 +62,7 @@ function secretsIn(text: string): readonly string[] {
  * Each part of a text is a key that admits a peer, so a comment or heading from a template would admit anyone who knows the template.
  * Such text is refused rather than removed, because removing it would derive another key than the running members have.
  */
-function objectionToText(text: string): string | null {
+function flawOf(text: string): string | null {
   if (text.includes("-----BEGIN ")) return `contains PEM data, but must be a random string: ${GENERATE_HINT}`;
   const secrets = secretsIn(text);
   if (secrets.some((secret) => COMMENTS.some((form) => form.test(secret))))

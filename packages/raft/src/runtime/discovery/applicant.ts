@@ -108,10 +108,10 @@ export class Applicant {
   }
 
   #considerBootstrap(): string {
-    const blocker = this.#bootstrapBlocker();
-    if (blocker !== null) {
+    const obstacle = this.#bootstrapObstacle();
+    if (obstacle !== null) {
       this.#proposeAt = null;
-      return blocker;
+      return obstacle;
     }
     const { neighbors, clock, state, decide } = this.#parts;
     this.#proposeAt ??= clock.now() + (this.#discoveredReplicas[0]?.name === state.name ? 0 : this.#backoff(DEFERENCE_TIMEOUTS));
@@ -129,7 +129,7 @@ export class Applicant {
     return "waiting for the discovered replicas to agree on a new cluster; none of them may have bootstrap disabled";
   }
 
-  #bootstrapBlocker(): string | null {
+  #bootstrapObstacle(): string | null {
     const { settings, neighbors, state } = this.#parts;
     const { discovered, lookupFailure, silent } = neighbors;
     if (lookupFailure !== null) return `discovery failed: ${lookupFailure}`;

@@ -234,7 +234,7 @@ export class Member {
     if (this.isLeaving) return "the replica is shutting down";
     if (this.#isAdmitted && this.#readiness.isReady) return null;
     if (this.leader !== null)
-      return this.#readiness.isReady ? "waiting to be promoted, or confirmed as a standby" : this.#readiness.blocker;
+      return this.#readiness.isReady ? "waiting to be promoted, or confirmed as a standby" : this.#readiness.obstacle;
     const leader = this.#reportedLeader;
     if (leader !== null) {
       const refusal = group.health.fault === null ? "" : ` (${group.health.fault})`;

@@ -36,11 +36,11 @@ export class Relocation {
     // Any other twin may be a copy that the cluster refuses, and then this replica is the original.
     const original = twins.find((twin) => twin.leader !== null || twin === neighbors.reports.get(this.#previous));
     if (original !== undefined) return { kind: "copy", evidence: `${original.name} is already running at ${original.address}` };
-    const reason = twins.length > 0 ? undecidable(twins) : this.#blocker(own);
+    const reason = twins.length > 0 ? undecidable(twins) : this.#obstacle(own);
     return reason === null ? { kind: "moved" } : { kind: "waiting", reason };
   }
 
-  #blocker(own: Report): string | null {
+  #obstacle(own: Report): string | null {
     const neighbors = this.#neighbors;
     const previous = this.#previous;
     const { discovered, lookupFailure } = neighbors;

@@ -26,10 +26,10 @@ const OBSERVER: Report = {
 
 /**
  * Returns why a new cluster would be a second one, or null if no discovered replica reports a leader. The leader need not be the old
- * cluster's, because another survivor may have been recovered, or a backup restored. Silence is no objection, and neither is a
+ * cluster's, because another survivor may have been recovered, or a backup restored. Silence is no obstacle, and neither is a
  * failed lookup: both are normal in a disaster.
  *
- * Two members that have just returned may be a quorum, so they get time to elect a leader. Their presence alone is no objection,
+ * Two members that have just returned may be a quorum, so they get time to elect a leader. Their presence alone is no obstacle,
  * because members with damaged logs may never elect one.
  */
 export function* findWorkingCluster(

@@ -69,7 +69,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     // The check's timer would keep a node alive that the host has not opened.
     if (node.running === null && node.isNonMember) return { ready: false, reason: NO_REPLICA };
     const check = node.readiness;
-    return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.blocker };
+    return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.obstacle };
   }
 
   function propose(command: Uint8Array, given?: ProposeOptions): Promise<ProposeResult> {

@@ -18,12 +18,12 @@ import { roleOf } from "../group/status/status.js";
 import type { ClusterRestore } from "../host/backups/backup-calls.js";
 import type { ClusterBackup } from "../host/backups/cluster-backup.js";
 import { GroupHost, type GroupHostOptions } from "../host/group-host.js";
+import type { Removed } from "../host/groups/group-calls.js";
 import type { HoldWeakly } from "../host/lifecycle/foreign-nodes.js";
 import type { HostedGroup } from "../host/lifecycle/local-groups.js";
-import { MAX_GROUPS } from "../host/list/capacity.js";
-import type { Removed } from "../host/list/group-calls.js";
 import { GroupList } from "../host/list/group-list.js";
 import type { GroupLocation } from "../host/locating/location.js";
+import { MAX_GROUPS } from "../host/placement/capacity.js";
 import { placementMetricsOf } from "../host/placement/metrics.js";
 import { type PlacementOptions, readPlacement } from "../host/placement/options.js";
 import type { PlacementStatus } from "../host/placement/status.js";
@@ -427,7 +427,7 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
   }
 
   function readiness(): NodeReadiness {
-    const reason = closing === null ? host.readiness.blocker : "the host is closed";
+    const reason = closing === null ? host.readiness.obstacle : "the host is closed";
     return reason === null ? { ready: true, reason } : { ready: false, reason };
   }
 

@@ -5,7 +5,7 @@ import { optionsOf } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { bytesOf, type Command, surelyFits, withCalls } from "../api/typed-call.js";
 import type { GroupHost } from "../host/group-host.js";
-import type { GroupRecord } from "../host/lifecycle/group-files.js";
+import type { GroupRecord } from "../host/list/group-record.js";
 import type { CallRequest } from "../host/routing/call.js";
 import { promised, promisedInPlace, rejecting } from "./promised.js";
 

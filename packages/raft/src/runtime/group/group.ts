@@ -46,7 +46,7 @@ import { type LoadedState, StateLoader } from "./state-loader.js";
 import { Hazards } from "./status/hazards.js";
 import { Health } from "./status/health.js";
 import { EventCounts } from "./status/metrics.js";
-import { knownBlockerOf, Readiness } from "./status/readiness.js";
+import { knownObstacleOf, Readiness } from "./status/readiness.js";
 import { statusOf } from "./status/status.js";
 import type { NodeStorage, StoredGroup } from "./storage.js";
 import { unload } from "./unloading.js";
@@ -123,8 +123,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly mayReturn: boolean;
   readonly proposals: Proposals = new Proposals(
     () =>
-      this.blocker ??
-      this.#started?.execution?.blocker ??
+      this.obstacle ??
+      this.#started?.execution?.obstacle ??
       this.#started?.driver.admission.congestion ??
       this.hostProcess.cpu.warning,
     () => this.isNonMember,
@@ -360,8 +360,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   }
 
   /** Why requests cannot be served, and what to do about it. Null if no reason is known. */
-  get blocker(): string | null {
-    return knownBlockerOf(this);
+  get obstacle(): string | null {
+    return knownObstacleOf(this);
   }
 
   // ---- Events ----

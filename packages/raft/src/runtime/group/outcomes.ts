@@ -64,8 +64,8 @@ export function groupRemoved(name: string, outcome: Outcome = "not-executed"): R
 }
 
 /** The error for a read that was not confirmed before its deadline. */
-export function readTimedOut(blocker: string | null): RaftError {
-  return notExecuted("timeout", `timeoutMs elapsed before the read could be served. ${blocker ?? WHO_IS_UP}`);
+export function readTimedOut(obstacle: string | null): RaftError {
+  return notExecuted("timeout", `timeoutMs elapsed before the read could be served. ${obstacle ?? WHO_IS_UP}`);
 }
 
 /** Marks an error of a host that is not a member of the group, where a retry would fail again. */

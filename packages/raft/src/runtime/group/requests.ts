@@ -42,7 +42,7 @@ const URGENT_BYTES = 64 * 1024;
 
 /** What a request needs of the group that serves it. */
 export interface RequestTarget<Machine extends StateMachine = StateMachine>
-  extends Pick<GroupContext, "blocker" | "clock" | "isNonMember" | "leader" | "options" | "timers"> {
+  extends Pick<GroupContext, "obstacle" | "clock" | "isNonMember" | "leader" | "options" | "timers"> {
   readonly running: StartedGroup<Machine> | null;
   readonly executor: Executor | null;
   readonly proposals: Proposals;
@@ -359,8 +359,8 @@ function redirected({ isNonMember }: RequestTarget, error: RaftError): RaftError
     : error;
 }
 
-function notBootstrapped({ blocker }: RequestTarget): RaftError {
-  return notExecuted("notLeader", `the cluster is not bootstrapped yet: ${blocker ?? "start all initial members"}`);
+function notBootstrapped({ obstacle }: RequestTarget): RaftError {
+  return notExecuted("notLeader", `the cluster is not bootstrapped yet: ${obstacle ?? "start all initial members"}`);
 }
 
 /** Validates the names, addresses and incarnations in a change. */
@@ -394,7 +394,7 @@ function expireWithoutDriver(node: RequestTarget, at: Micros): () => void {
     const now = clock.now();
     if (node.running === null && node.isNonMember) proposals.refuseOtherTerms(0);
     proposals.expire(now);
-    reads.expire(now, () => readTimedOut(node.blocker));
+    reads.expire(now, () => readTimedOut(node.obstacle));
   });
   return () => timer.cancel();
 }

@@ -32,38 +32,39 @@ import type { GroupReport } from "../wire/host-notes.js";
 import { BackupCalls } from "./backups/backup-calls.js";
 import { jobsOf } from "./backups/jobs.js";
 import { Transfers } from "./backups/transfers.js";
+import { FormatNotices } from "./common/format-notices.js";
+import { GroupCensus } from "./common/group-census.js";
+import { type HostView, hasStarted, listOf, type Root } from "./common/host-view.js";
+import { TIMEOUTS } from "./common/timeouts.js";
 import { ConfirmedLeaders } from "./departures/confirmed-leaders.js";
-import { Farewell } from "./departures/farewell.js";
 import { HostRemoval } from "./departures/host-removal.js";
+import { LameDuck } from "./departures/lame-duck.js";
 import { MarkGuard } from "./departures/marks.js";
 import { RetireCalls } from "./departures/retire-calls.js";
 import { Retirements } from "./departures/retirements.js";
 import { WaitingRemoval } from "./departures/waiting-removal.js";
-import { GroupCensus } from "./health/group-census.js";
+import { GroupCalls } from "./groups/group-calls.js";
+import { RemovalConfirmations } from "./groups/removal-confirmations.js";
+import { Removals } from "./groups/removals.js";
 import { HostReadiness } from "./health/host-readiness.js";
 import { HostWarnings } from "./health/host-warnings.js";
 import { LeaderBalancer } from "./health/leader-balancer.js";
 import { SilenceWatch } from "./health/silence-watch.js";
-import { type HostView, hasStarted, listOf, type Root } from "./host-view.js";
 import { DescriptorReserve } from "./lifecycle/descriptor-reserve.js";
 import { type HoldWeakly, holdStrongly } from "./lifecycle/foreign-nodes.js";
-import type { GroupName, GroupRecord } from "./lifecycle/group-files.js";
 import { GroupPhases } from "./lifecycle/group-phases.js";
 import { type HostedGroup, LocalGroups } from "./lifecycle/local-groups.js";
 import { Reconciler } from "./lifecycle/reconciler.js";
 import { RemovalFence } from "./lifecycle/removal-fence.js";
-import { Capacity } from "./list/capacity.js";
-import { GroupCalls } from "./list/group-calls.js";
 import { GroupList } from "./list/group-list.js";
-import { RemovalConfirmations } from "./list/removal-confirmations.js";
-import { Removals } from "./list/removals.js";
+import type { GroupName, GroupRecord } from "./list/group-record.js";
+import { lacksKind, nameOfObject } from "./list/object-names.js";
 import { GroupLocator } from "./locating/group-locator.js";
 import { GroupSurveys } from "./locating/group-surveys.js";
 import { knownGroup, locateByName } from "./locating/locate-call.js";
 import type { GroupLocation } from "./locating/location.js";
-import { MarkNotices } from "./mark-notices.js";
-import { lacksKind, nameOfObject } from "./objects/names.js";
 import { findObject } from "./objects/object-finder.js";
+import { Capacity } from "./placement/capacity.js";
 import type { PlacementOptions } from "./placement/options.js";
 import { Placer } from "./placement/placer.js";
 import type { Unmoved } from "./placement/status.js";
@@ -114,10 +115,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly rebuilds: RebuildCalls;
   readonly transfers: Transfers;
   readonly backups: BackupCalls;
-  readonly #markNotices: MarkNotices;
+  readonly #formatNotices: FormatNotices;
   readonly leaders: ConfirmedLeaders;
   readonly guard: MarkGuard;
-  readonly farewell: Farewell;
+  readonly lameDuck: LameDuck;
   /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
   onGroupEvent: ((record: GroupRecord, event: NodeEvent) => void) | null = null;
   /** Runs what `close` runs before the groups stop, once the host has been removed from the cluster. */
@@ -156,7 +157,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const { exchange } = this.#process;
     this.exchange = exchange;
     const directory = (): Directory | null => this.#process.directory;
-    this.#markNotices = new MarkNotices(root);
+    this.#formatNotices = new FormatNotices(root);
     const phases = this.#phases;
     const fence = new RemovalFence(disk);
     const local = new LocalGroups({
@@ -176,7 +177,6 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const { census } = this;
     this.#reconciler = new Reconciler({
       root,
-      exchange,
       census,
       local,
       phases,
@@ -194,7 +194,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
     this.leaders = new ConfirmedLeaders(this);
     this.guard = new MarkGuard(root);
-    this.farewell = new Farewell(root, exchange, () => this.routing.lastCallAt);
+    this.lameDuck = new LameDuck(root, exchange, () => this.routing.lastCallAt);
     this.surveys = new GroupSurveys(this, exchange);
     this.locator = new GroupLocator(this, this.surveys);
     this.routing = new Routing(this, {
@@ -224,9 +224,9 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
   /** Null until group 0 has started. The other parts exist before, because a program can already make calls that wait for it. */
   get #started(): StartedParts | null {
-    const { root, surveys, leaders, farewell, placer } = this;
+    const { root, surveys, leaders, lameDuck, placer } = this;
     if (this.#startedParts !== null || !hasStarted(root)) return this.#startedParts;
-    const parts = { root, surveys, leaders, farewell };
+    const parts = { root, surveys, leaders, lameDuck };
     const mustMove = (group: Group): boolean => placer.mover.mustMove(group);
     this.#startedParts = {
       removal: new HostRemoval(parts),
@@ -243,12 +243,16 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       idleHeartbeatMicros: this.#options.idleHeartbeatMicros,
       newWatch: (hostProcess) => new SilenceWatch(hostProcess),
       others: (find) => this.#reconciler.findGroups(find),
-      purge: { idleData: () => this.#reconciler.idleData(), eraseNames: () => this.#reconciler.eraseNames() },
+      purge: {
+        settleTimeouts: TIMEOUTS.purgeSettle,
+        idleData: () => this.#reconciler.idleData(),
+        eraseNames: () => this.#reconciler.eraseNames(),
+      },
       stoppedGroups: () => this.#stoppedGroups(),
       onRoutedNote: (from, note) => this.routing.received(from, note),
       onStrayMessage: (group, summoner) => this.#reconciler.onMessageFor(group, summoner),
       onConnected: (name) => {
-        this.#markNotices.announceTo(name);
+        this.#formatNotices.announceTo(name);
         this.#confirmations.announceTo(name);
         this.placer.announcements.connected(name);
       },
@@ -269,9 +273,9 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
           ? this.#started?.waitingRemoval.mayComplete() === true
           : this.guard.allows(group, voters) && this.placer.mover.mayPromote(group),
       beforeChange: (group, done) => (group === this.root ? done() : this.guard.prepare(group, done)),
-      obstacleToChange: (group) => (group === this.root ? this.#objectionToChange : this.guard.obstacleOf(group)),
+      obstacleToChange: (group) => (group === this.root ? this.#obstacleToChange : this.guard.obstacleOf(group)),
       leave: (done) => {
-        this.farewell.isRemoved = true;
+        this.lameDuck.isRemoved = true;
         this.onRemoved(() => this.#stopGroups(true, done));
       },
       warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfHost() : [])],
@@ -283,13 +287,13 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   }
 
   #warningsOfHost(): readonly string[] {
-    return [this.placer.warning, this.backups.warning, this.#objectionToChange, ...this.#removals.warnings].filter(
+    return [this.placer.warning, this.backups.warning, this.#obstacleToChange, ...this.#removals.warnings].filter(
       (warning) => warning !== null,
     );
   }
 
-  get #objectionToChange(): string | null {
-    return this.#startedParts?.waitingRemoval.objection ?? null;
+  get #obstacleToChange(): string | null {
+    return this.#startedParts?.waitingRemoval.obstacle ?? null;
   }
 
   #stoppedGroups(): readonly number[] {
@@ -313,7 +317,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   #tick(): void {
     this.routing.tick();
     if (this.#local.isClosed) return;
-    this.#markNotices.tick();
+    this.#formatNotices.tick();
     this.placer.tick();
     const started = this.#started;
     if (started === null) return this.#readiness?.tick();
@@ -461,8 +465,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     return this.#readiness !== null;
   }
 
-  get retirementBlockers(): readonly Unmoved[] {
-    return this.#startedParts?.retirements.blockers ?? [];
+  get retirementObstacles(): readonly Unmoved[] {
+    return this.#startedParts?.retirements.obstacles ?? [];
   }
 
   /** Changes the set of hosts. Group 0 refuses any change before it has started. */

@@ -1,5 +1,5 @@
 /**
- * Removes the segments that hold superseded entries (../process/purge/pass.ts). `seal` ends the active segment. Once the groups have
+ * Removes the segments that hold superseded entries (../process/purge/scrub.ts). `seal` ends the active segment. Once the groups have
  * released what their snapshots cover, `removeThrough` moves any remaining entries to the end of the log, and removes the sealed segments.
  * It only uses the log's ordinary steps, so a segment that a group needs is never removed.
  */

@@ -104,10 +104,14 @@ function* cancel(disk: Disk): Task<boolean> {
 export type RecoveryOutcome = "recovered" | { readonly discarded: string } | null;
 
 /**
- * Swaps in a prepared member, and keeps the old files in the subdirectory `previous`. `objection` runs just before the commit, and
+ * Swaps in a prepared member, and keeps the old files in the subdirectory `previous`. `findObstacle` runs just before the commit, and
  * returns a reason to discard the member instead, or null. The caller holds the lock.
  */
-export function* finishRecovery(disk: TreeDisk, previous: string, objection: () => Task<string | null>): Task<RecoveryOutcome> {
+export function* finishRecovery(
+  disk: TreeDisk,
+  previous: string,
+  findObstacle: () => Task<string | null>,
+): Task<RecoveryOutcome> {
   if (!(yield* listFolder(disk, "")).includes(PREPARED)) return null;
   // After a kill, a step may be visible but not durable. It must be durable before a later step relies on it.
   for (const folder of [PREPARED, previous, ""]) yield* ifThere(perform((done) => disk.syncDirectory(folder, done)));
@@ -115,7 +119,7 @@ export function* finishRecovery(disk: TreeDisk, previous: string, objection: () 
   if (step.kind === "stayBlocked") return null;
   if (step.kind === "discard") return yield* discard(disk, step.reason);
   if (step.kind === "begin") {
-    const reason = (yield* objection()) ?? (yield* commit(disk, previous));
+    const reason = (yield* findObstacle()) ?? (yield* commit(disk, previous));
     if (reason !== null) return yield* discard(disk, reason);
   }
   yield* swap(disk, previous);

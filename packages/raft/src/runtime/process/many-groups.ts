@@ -32,8 +32,10 @@ export interface IdleData {
   readonly change: "starts" | "leaves" | "none";
 }
 
-/** A host's part in a purge (purge/pass.ts). Both calls throw once the host is closing. */
+/** A host's part in a purge (purge/scrub.ts). Both calls throw once the host is closing. */
 export interface HostPurge {
+  /** How many election timeouts a scrub waits for idle data to change. */
+  readonly settleTimeouts: number;
   idleData(): readonly IdleData[];
   /** Removes the names of removed groups from the host's own files. */
   eraseNames(): Task<void>;

@@ -47,7 +47,7 @@ const groupReport = struct({
   votersOutgoing: memberIds,
 });
 
-/** Promises that a host never runs a group again (host/list/removal-verdict.ts). The disk format uses it too. */
+/** Promises that a host never runs a group again (host/groups/removal-verdict.ts). The disk format uses it too. */
 export type StopReport = ValueOf<typeof stopReport>;
 export const stopReport = struct({
   group: u32,
@@ -112,7 +112,7 @@ export const HOST_NOTES = {
     replicas: u8,
     zone: text(MAX_ZONE_BYTES),
     /** Always true. Release 0.14.0 places nothing on a host that sends false. */
-    isMarked: flag,
+    hasCurrentFormat: flag,
     /** The revision of the placement for which the backlogs are complete, or 0. */
     revision: u64,
     replicaCount: u32,
@@ -122,10 +122,10 @@ export const HOST_NOTES = {
     retiring: listOf(struct({ id: memberId, backlog }), MAX_MEMBERS, "hosts"),
   }),
 
-  /** The sender's directory is marked. Only release 0.14.0 acts on it (host/mark-notices.ts). */
-  marked: note(100, {}),
+  /** The sender's directory has the format of release 0.14.0. Only release 0.14.0 acts on it (host/common/format-notices.ts). */
+  currentFormat: note(100, {}),
 
-  /** Asks a host that is about to be removed to report not ready (host/departures/farewell.ts). */
+  /** Asks a host that is about to be removed to report not ready (host/departures/lame-duck.ts). */
   leave: note(101, {}),
   /** Responds that the sender no longer gets calls. */
   idle: note(102, {}),

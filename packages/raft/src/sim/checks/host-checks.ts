@@ -2,7 +2,7 @@
 import type { Output, Raft, RaftStart } from "../../core/index.js";
 import { createGroupHost, type RaftHostOptions } from "../../runtime/facade/raft-host.js";
 import type { GroupHost } from "../../runtime/host/group-host.js";
-import type { GroupRecord } from "../../runtime/host/lifecycle/group-files.js";
+import type { GroupRecord } from "../../runtime/host/list/group-record.js";
 import type { NodeEvent, Ports, StateMachine } from "../../runtime/index.js";
 import { GROUP } from "../../runtime/log/group-log.js";
 import type { Payload } from "../../runtime/wire/payload.js";

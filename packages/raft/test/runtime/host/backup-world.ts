@@ -3,7 +3,7 @@ import type { ClusterRestore, ReplaceOptions } from "../../../src/runtime/host/b
 import type { ClusterBackup } from "../../../src/runtime/host/backups/cluster-backup.js";
 import type { BackupProgress } from "../../../src/runtime/host/backups/manifest.js";
 import type { Run } from "../../../src/runtime/host/backups/run.js";
-import { listOf, started } from "../../../src/runtime/host/host-view.js";
+import { listOf, started } from "../../../src/runtime/host/common/host-view.js";
 import type { GroupList } from "../../../src/runtime/host/list/group-list.js";
 import { readWhole } from "../../../src/runtime/log/read.js";
 import { replaceFile } from "../../../src/runtime/log/replace-file.js";

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { notExecuted } from "../../../src/runtime/group/outcomes.js";
 import type { GroupHost } from "../../../src/runtime/host/group-host.js";
-import { Capacity } from "../../../src/runtime/host/list/capacity.js";
-import type { EndCreation } from "../../../src/runtime/host/list/pending-creations.js";
+import { Capacity } from "../../../src/runtime/host/placement/capacity.js";
+import type { EndCreation } from "../../../src/runtime/host/placement/pending-creations.js";
 import type { RaftError, StateMachine } from "../../../src/runtime/index.js";
 import { memberId } from "../../../src/runtime/member-id.js";
 import { Fleet } from "./fleet.js";

@@ -1,7 +1,7 @@
 /** Hosts whose former members close their groups. A test that uses them must restore the mocks afterwards. */
 import { vi } from "vitest";
 import type { Message } from "../../../src/core/index.js";
-import { placementOf } from "../../../src/runtime/host/host-view.js";
+import { placementOf } from "../../../src/runtime/host/common/host-view.js";
 import { Exclusions } from "../../../src/runtime/host/lifecycle/exclusions.js";
 import type { StoredTombstone } from "../../../src/runtime/host/lifecycle/group-files.js";
 import { Mover } from "../../../src/runtime/host/placement/mover.js";

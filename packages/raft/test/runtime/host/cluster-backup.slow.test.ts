@@ -93,8 +93,9 @@ describe("a backup", () => {
       "abc",
       Array.from({ length: 48 }, (_, number) => `g${number}`),
     );
-    const stalled = world.at("c").host.transfers;
-    vi.spyOn(stalled, "received").mockImplementation(() => undefined);
+    const { exchange } = world.at("c").host;
+    const received = exchange.received.bind(exchange);
+    exchange.received = (from, note) => (note.kind.startsWith("transfer") ? undefined : received(from, note));
     const began = world.now;
     expect(world.end(world.beginBackup("a")).groups).toBe(48);
     expect(Math.floor((world.now - began) / 30)).toBe(1);

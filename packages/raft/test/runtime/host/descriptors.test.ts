@@ -106,7 +106,7 @@ test("after a restart with a lower limit, the waiting groups lose nothing, altho
   world.run(5000);
   expect(namesIn("running")).toEqual(names.slice(0, 3));
   expect(descriptors.peak).toBe(4);
-  expect(readiness.blocker).toMatch(REASON);
+  expect(readiness.obstacle).toMatch(REASON);
   remove("g29");
   for (const value of upTo(100)) world.write("a", "g11", value, 50_000);
   expect(world.at("a").virtualDisk.paths.filter((path) => path.endsWith(".segment")).length).toBeLessThan(50);
@@ -115,7 +115,7 @@ test("after a restart with a lower limit, the waiting groups lose nothing, altho
   world.run(5000);
   const others = names.slice(1).filter((name) => name !== "g29");
   for (const name of others) world.write("a", name, 8);
-  expect([readiness.blocker, termOf("g30")]).toEqual([null, term + 1]);
+  expect([readiness.obstacle, termOf("g30")]).toEqual([null, term + 1]);
   restart();
   world.run(2000);
   for (const name of others) expect(world.read("a", name), name).toEqual(upTo(8));

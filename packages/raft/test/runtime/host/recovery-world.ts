@@ -6,7 +6,7 @@ import { BackupReader, type SavedState } from "../../../src/runtime/group/snapsh
 import type { ReplaceOptions } from "../../../src/runtime/host/backups/backup-calls.js";
 import type { Run } from "../../../src/runtime/host/backups/run.js";
 import type { GroupHost } from "../../../src/runtime/host/group-host.js";
-import type { GroupRecord } from "../../../src/runtime/host/lifecycle/group-files.js";
+import type { GroupRecord } from "../../../src/runtime/host/list/group-record.js";
 import { encodeBackup, stateInBackup } from "../../../src/runtime/offline/backup.js";
 import { writeBackup } from "../../../src/runtime/process/backup-io.js";
 import { call, perform, runTask, type Task } from "../../../src/runtime/task.js";

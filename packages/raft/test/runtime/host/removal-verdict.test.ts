@@ -1,7 +1,7 @@
 /** When the reports of the hosts prove that a group can no longer serve. Each letter is a host. */
 import { expect, test } from "vitest";
 import { NO_CONFIGURATION } from "../../../src/core/membership/configuration.js";
-import { judgeStop } from "../../../src/runtime/host/list/removal-verdict.js";
+import { judgeStop } from "../../../src/runtime/host/groups/removal-verdict.js";
 import { standInId } from "../../../src/runtime/host/list/stand-in.js";
 import { memberId, memberName } from "../../../src/runtime/member-id.js";
 import type { StopReport } from "../../../src/runtime/wire/host-notes.js";

@@ -27,9 +27,7 @@ function remove(
   return world.result<string>((done) =>
     world
       .at(via)
-      .host.remove(group, options, (error, _true, removed) =>
-        done(error, removed?.unconfirmed.map((id) => id[0]).join("") ?? null),
-      ),
+      .host.remove(group, options, (error, removed) => done(error, removed?.unconfirmed.map((id) => id[0]).join("") ?? null)),
   );
 }
 
@@ -255,7 +253,7 @@ describe("the cleanup", () => {
     fleet.run(1000);
     expect(syncs).toBeLessThan(5);
     fleet.start("c");
-    fleet.until("c is ready", () => fleet.at("c").opened && fleet.at("c").host.readiness.blocker === null, 1000);
+    fleet.until("c is ready", () => fleet.at("c").opened && fleet.at("c").host.readiness.obstacle === null, 1000);
     fleet.until("c has swept", () => leftOn(fleet, "c").length === 6, 1000);
   });
 

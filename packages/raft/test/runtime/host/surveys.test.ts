@@ -1,6 +1,6 @@
 /** Surveys, from which a host learns the current voters of groups for lookups, backups and the removal of hosts. */
 import { expect, test, vi } from "vitest";
-import { isQuorumOf, laterOf } from "../../../src/runtime/host/locating/group-reports.js";
+import { isQuorumOf, laterOf } from "../../../src/runtime/host/common/group-reports.js";
 import type { Survey } from "../../../src/runtime/host/locating/group-surveys.js";
 import { memberName } from "../../../src/runtime/member-id.js";
 import { MAX_REPORTS } from "../../../src/runtime/wire/host-notes.js";

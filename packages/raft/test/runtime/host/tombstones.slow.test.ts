@@ -4,8 +4,8 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import type { StateMachine } from "../../../src/runtime/api/state-machine.js";
 import { submitChange, submitProposal } from "../../../src/runtime/group/requests.js";
 import { StateLoader } from "../../../src/runtime/group/state-loader.js";
+import { reportOf } from "../../../src/runtime/host/common/group-reports.js";
 import { Exclusions } from "../../../src/runtime/host/lifecycle/exclusions.js";
-import { reportOf } from "../../../src/runtime/host/locating/group-reports.js";
 import { LocalReplicas, type Reply, Serving } from "../../../src/runtime/host/routing/local-replicas.js";
 import { memberName } from "../../../src/runtime/member-id.js";
 import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
@@ -106,7 +106,7 @@ describe.each(KINDS)("a former member whose state is %s", (_kind, pathOf) => {
       const responses = holdResponses();
       world.until("all have been answered", () => responses.count >= 3);
       responses.deliver();
-      vi.mocked(Exclusions.prototype).received.mockRestore();
+      vi.mocked(Exchange.prototype).received.mockRestore();
       const whenDeleted = (done: () => void): void => {
         const { clock } = world.at("a");
         if (world.isDeleted("a")) done();

@@ -3,7 +3,7 @@ import type { Index } from "../../../src/core/index.js";
 import type { RaftHostOptions } from "../../../src/runtime/facade/raft-host.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import type { GroupHost } from "../../../src/runtime/host/group-host.js";
-import type { GroupRecord } from "../../../src/runtime/host/lifecycle/group-files.js";
+import type { GroupRecord } from "../../../src/runtime/host/list/group-record.js";
 import {
   type NodeEvent,
   type NodeHost,

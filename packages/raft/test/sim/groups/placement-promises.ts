@@ -3,7 +3,7 @@
  * knows nothing of how a move is decided.
  */
 import type { Configuration, Index, MemberId } from "../../../src/core/index.js";
-import type { GroupRecord } from "../../../src/runtime/host/lifecycle/group-files.js";
+import type { GroupRecord } from "../../../src/runtime/host/list/group-record.js";
 import type { NodeEvent } from "../../../src/runtime/index.js";
 
 type Members = Pick<Configuration, "voters" | "votersOutgoing" | "learners">;

@@ -332,7 +332,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
     return encodeOutcome("made", this.#byName.size);`,
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/list/removal-verdict.ts", "runtime/host/removal-verdict", [
+  ...bugsIn("packages/raft/src/runtime/host/groups/removal-verdict.ts", "runtime/host/removal-verdict", [
     {
       id: "RS01",
       title: "a removal ignores the old voters of a joint configuration",
@@ -347,7 +347,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
       caughtBy: { file: "sim/groups/random-hosts" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/list/removals.ts", "runtime/host/removal-stop", [
+  ...bugsIn("packages/raft/src/runtime/host/groups/removals.ts", "runtime/host/removal-stop", [
     {
       id: "RS07",
       title: "a name is freed while a partitioned leader holds a lease",

@@ -306,7 +306,7 @@ export const SECURITY: readonly Mutant[] = [
       },
     ],
   ),
-  ...bugsIn("packages/raft/src/runtime/process/purge/pass.ts", { file: "runtime/host/purge", test: "a lagging replica" }, [
+  ...bugsIn("packages/raft/src/runtime/process/purge/scrub.ts", { file: "runtime/host/purge", test: "a lagging replica" }, [
     {
       id: "PU07",
       title: "a purge does not wait for a lagging replica",

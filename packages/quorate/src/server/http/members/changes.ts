@@ -93,17 +93,17 @@ export function withSnapshots(
 }
 
 /** Why the change must not be requested, or null. `tlsOptions` names the options for peer TLS as the user does. */
-export function objectionTo(wanted: WantedMemberChange, node: NodeStatus, peerTls: PeerTls, tlsOptions: string): string | null {
-  return schemeObjection(wanted, peerTls, tlsOptions) ?? quorumObjection(node, wanted);
+export function refusalOf(wanted: WantedMemberChange, node: NodeStatus, peerTls: PeerTls, tlsOptions: string): string | null {
+  return schemeRefusal(wanted, peerTls, tlsOptions) ?? quorumRefusal(node, wanted);
 }
 
-function schemeObjection(wanted: WantedMemberChange, peerTls: PeerTls, tlsOptions: string): string | null {
+function schemeRefusal(wanted: WantedMemberChange, peerTls: PeerTls, tlsOptions: string): string | null {
   const added = wanted.kind === "add" ? wanted.members : wanted.kind === "replace" ? wanted.add : [];
   const urls = added.flatMap(({ scheme, address }) => (scheme === undefined ? [] : [`${scheme}://${address}`]));
   return urls.map((url) => schemeMismatch(url, peerTls, tlsOptions)).find((mismatch) => mismatch !== null) ?? null;
 }
 
-function quorumObjection(node: NodeStatus, wanted: WantedMemberChange): string | null {
+function quorumRefusal(node: NodeStatus, wanted: WantedMemberChange): string | null {
   const leaving =
     wanted.kind === "remove" || wanted.kind === "demote" ? wanted.names : wanted.kind === "replace" ? wanted.remove : [];
   const coming = wanted.kind === "replace" ? wanted.add.map(({ name, address }) => name ?? address) : [];

@@ -10,7 +10,7 @@ import {
   textResponse,
 } from "../../../transport/http/route.js";
 import { parseRequest } from "../json-request.js";
-import { makeChange, objectionTo, viewOf, withSnapshots } from "./changes.js";
+import { makeChange, refusalOf, viewOf, withSnapshots } from "./changes.js";
 import { type ChangeLine, type ChangeRequest, changeRequest } from "./protocol.js";
 
 const MAX_REQUEST_BYTES = 64 * 1024;
@@ -45,8 +45,8 @@ function changeWithProgress(backend: Backend, { change, timeoutMs, force = false
   return async (write, signal) => {
     const say = (line: ChangeLine): void => write(`${JSON.stringify(line)}\n`);
     try {
-      const objection = objectionTo(change, backend.status(), backend.peerTls, PEER_TLS_FLAGS);
-      if (objection !== null) throw new RaftError("invalidArgument", objection, { outcome: "not-executed", retry: "never" });
+      const refusal = refusalOf(change, backend.status(), backend.peerTls, PEER_TLS_FLAGS);
+      if (refusal !== null) throw new RaftError("invalidArgument", refusal, { outcome: "not-executed", retry: "never" });
       const { configurationIndex } = await makeChange(backend.node.membership, change, {
         timeoutMs,
         signal,

@@ -77,7 +77,7 @@ interface Pending {
 export interface MembershipParts {
   readonly group: Pick<
     GroupContext,
-    "beforeChange" | "blocker" | "obstacleToChange" | "leader" | "mayReturn" | "number" | "timers" | "warning"
+    "beforeChange" | "obstacle" | "obstacleToChange" | "leader" | "mayReturn" | "number" | "timers" | "warning"
   >;
   readonly raft: Raft;
   readonly growth: Pick<GrowthGuard, "announceForce" | "refuses">;
@@ -362,8 +362,8 @@ export class MembershipWork {
   /** The known reasons why changes do not complete. */
   get #delays(): readonly string[] {
     const { group, raft } = this.#parts;
-    const { blocker, obstacleToChange } = group;
-    if (blocker !== null) return [blocker];
+    const { obstacle, obstacleToChange } = group;
+    if (obstacle !== null) return [obstacle];
     return [...progressOf(raft, this.obstacles).obstacles, ...(obstacleToChange === null ? [] : [obstacleToChange])];
   }
 

@@ -131,7 +131,7 @@ export function metricsOf(group: MetricsSource): string {
 }
 
 type Sized = { readonly size: number };
-/** host/health/group-census.ts implements and describes it. */
+/** host/common/group-census.ts implements and describes it. */
 interface Census extends Readonly<Record<"replicas" | "leaders" | "leaderless" | "awake", Sized>> {
   readonly withEvents: ReadonlySet<Pick<MetricsSource, "executor">>;
   readonly commands: CommandCounts;

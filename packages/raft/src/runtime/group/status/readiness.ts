@@ -72,10 +72,10 @@ export class Readiness {
   }
 
   /** Why a node that is not ready cannot serve. */
-  get blocker(): string {
+  get obstacle(): string {
     // A read that is still young is no evidence of overload or lag.
     const isNew = !this.hasServed && this.#isReading && this.#group.clock.now() - this.#startedAt < this.#electionMicros;
-    return blockerOf(this.#group, isNew ? JUST_STARTED : undefined);
+    return mainObstacleOf(this.#group, isNew ? JUST_STARTED : undefined);
   }
 
   #tick(): void {
@@ -143,7 +143,7 @@ export class Readiness {
 
 /** Checks with a single read, and leaves nothing running. `done` receives why the node is not ready, or null if it is. */
 export function probeReadiness(group: Context, timeoutMs: number, done: (reason: string | null) => void): void {
-  const settle = (error: RaftError | null): void => done(error === null && canServe(group) ? null : blockerOf(group));
+  const settle = (error: RaftError | null): void => done(error === null && canServe(group) ? null : mainObstacleOf(group));
   submitQuery(group, "linearizable", timeoutMs, () => null, settle);
 }
 
@@ -153,10 +153,10 @@ function canServe(group: Context): boolean {
 }
 
 /** Returns `guess` if no reason is known. */
-function blockerOf(group: Context, guess = whyReadsAreSlow(group)): string {
+function mainObstacleOf(group: Context, guess = whyReadsAreSlow(group)): string {
   const { state, failure, health } = group;
   if (state === "closed" || failure !== null) return group.removal?.message ?? failure ?? "the member is closed";
-  return health.stall ?? knownBlockerOf(group) ?? guess;
+  return health.stall ?? knownObstacleOf(group) ?? guess;
 }
 
 function whyReadsAreSlow({ running }: Context): string {
@@ -166,7 +166,7 @@ function whyReadsAreSlow({ running }: Context): string {
 }
 
 /** The reason that both `readiness()` and the errors of requests give. Null for a sound member that reaches its leader. */
-export function knownBlockerOf(group: Context): string | null {
+export function knownObstacleOf(group: Context): string | null {
   const { running, hostProcess } = group;
   const { fault } = group.health;
   if (group.isNonMember) return NO_REPLICA;

@@ -13,17 +13,16 @@ import { shown } from "../../api/given-options.js";
 import { checkGroupName } from "../../api/options.js";
 import { Refusal } from "../../api/refusal.js";
 import type { StateMachine } from "../../api/state-machine.js";
-import { type GiveUp, unknownOutcome } from "../../group/outcomes.js";
+import { type GiveUp, notExecuted, unknownOutcome } from "../../group/outcomes.js";
 import { refuseIfStopped } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import type { Disk } from "../../ports.js";
 import { type Fill, forEachChunk, readBackup } from "../../process/backup-io.js";
 import { asError, runTask, type Task, together } from "../../task.js";
-import { isBeingRemoved } from "../departures/marks.js";
-import { groupsText, hostsOf, isHostDown, isRemoved, listOf, readList, started } from "../host-view.js";
-import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";
-import { refused } from "../list/group-calls.js";
+import { groupsText, hostsOf, isHostDown, isRemoved, listOf, readList, started } from "../common/host-view.js";
+import { isBeingRemoved } from "../common/marked-hosts.js";
 import type { GroupList } from "../list/group-list.js";
+import type { GroupName, GroupRecord } from "../list/group-record.js";
 import { encodeCancelRestore, encodeFinishRestore, encodeOpenRestore } from "../list/reservations.js";
 import type { GroupLocator } from "../locating/group-locator.js";
 import type { GroupLocation } from "../locating/location.js";
@@ -136,7 +135,7 @@ export class BackupCalls {
   }
 
   *restore(run: Run, disk: Disk, force: boolean): Task<ClusterRestore> {
-    if (this.#isRestoring) throw refused("invalidArgument", "this host is already restoring a backup: await that call");
+    if (this.#isRestoring) throw notExecuted("invalidArgument", "this host is already restoring a backup: await that call");
     this.#isRestoring = true;
     try {
       const manifest = yield* readManifest(disk);
@@ -249,10 +248,10 @@ export class BackupCalls {
   #checkRoom(list: GroupList, groups: readonly SavedGroup[], isFirst: boolean): void {
     const existing = groups.filter(({ name }) => list.find(name) !== null).map(({ name }) => name);
     if (isFirst && existing.length > 0)
-      throw new RaftError(
+      throw notExecuted(
         "invalidArgument",
         `the cluster already has ${groupsText(existing)}, and a restore never overwrites data. Restore into new hosts before clients reach them, or roll single groups back with restoreGroup and replace. Nothing was changed`,
-        { outcome: "not-executed", retry: "never", reason: "groupExists", value: existing },
+        { reason: "groupExists", value: existing },
       );
     const refusal = this.#parts.capacity.refusalOfMore(groups.length - existing.length);
     if (refusal !== null) throw refusal;
@@ -368,7 +367,7 @@ function backupIn(disk: Disk, { name, kind, file, checksum }: SavedGroup): Group
 /** A repetition of a finished restore does nothing. If no group is left, the caller rather wants the data back. */
 function refuseIfAllAreGone(list: GroupList, groups: readonly SavedGroup[]): Restored {
   if (groups.length === 0 || groups.some(({ name }) => list.isTaken(name))) return new Map();
-  throw refused(
+  throw notExecuted(
     "invalidArgument",
     "this backup was already restored here, and all its groups have been removed since: to restore it again, first call host.cancelRestore (quorate restore --cancel)",
   );

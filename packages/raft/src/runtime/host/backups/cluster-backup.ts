@@ -4,10 +4,11 @@
  * 1. The backup has every write that was acknowledged before it began, or names the groups that it lacks. So it reads the group list
  *    linearizably, and a repetition saves every group again.
  * 2. A complete backup is never overwritten. A repetition of an incomplete one keeps the earlier file of a group that it cannot save.
- * 3. A local backup needs no quorum. It takes each group from the replica with the most up-to-date log. Its last pass settles for an
+ * 3. A local backup needs no quorum. It takes each group from the replica with the most up-to-date log. Its last round settles for an
  *    older one, and then lists the group as missing too. It is incomplete if this host's list may lack groups, and never takes a group's
  *    absence for its removal.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { MemberId } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import { Refusal } from "../../api/refusal.js";
@@ -23,6 +24,7 @@ import { type Disk, DiskError } from "../../ports.js";
 import { type Fill, writeBackup } from "../../process/backup-io.js";
 import { asError, call, perform, type Task } from "../../task.js";
 import type { GroupReport } from "../../wire/host-notes.js";
+import { isQuorumOf, laterOf, reportOf } from "../common/group-reports.js";
 import {
   type HostView,
   hostsOf,
@@ -33,10 +35,9 @@ import {
   placementOf,
   type StartedRoot,
   started,
-} from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
+} from "../common/host-view.js";
 import { GroupList } from "../list/group-list.js";
-import { isQuorumOf, laterOf, reportOf } from "../locating/group-reports.js";
+import type { GroupRecord } from "../list/group-record.js";
 import type { GroupSurveys, Scope, Survey } from "../locating/group-surveys.js";
 import {
   encodeManifest,
@@ -93,7 +94,7 @@ export class BackupRun {
   #doubt: string | null = null;
   /** False if a host that is running has missed the latest survey. */
   #hasAllReports = false;
-  #isLastPass = false;
+  #isLastRound = false;
 
   constructor(host: BackupSubject, run: Run, disk: Disk, isLocal: boolean) {
     this.#host = host;
@@ -136,6 +137,7 @@ export class BackupRun {
       yield* this.#removeFiles((file) => file.startsWith(this.#prefix));
       throw error;
     }
+    invariant(earlier?.missing.length !== 0, "a complete backup is never overwritten", cluster);
     if (earlier !== null) yield* renameDurably(disk, this.#draft, MANIFEST);
     else if (!(yield* publish(disk, this.#draft, MANIFEST))) throw this.#overtaken();
     const listed = new Set(manifest.groups.map(({ file }) => file));
@@ -169,10 +171,10 @@ export class BackupRun {
     return this.#run.wait((done) => this.#host.surveys.run({ groups, onEnd: (ended) => done(null, ended) }));
   }
 
-  *#findReplicas(isLastPass: boolean): Task<void> {
+  *#findReplicas(isLastRound: boolean): Task<void> {
     const { root } = this.#host;
     const survey = yield* this.#survey("all");
-    this.#isLastPass = isLastPass;
+    this.#isLastRound = isLastRound;
     this.#hasAllReports = hostsOf(root).every((id) => survey.has(id) || isHostDown(root, id));
     this.#replicas = new Map();
     for (const [host, reports] of survey)
@@ -241,7 +243,7 @@ export class BackupRun {
   #sourcesAmong(replicas: Replicas): readonly MemberId[] {
     const running = replicas.filter(([, { isRunning }]) => isRunning).map(([host]) => host);
     const latest = replicas[0]?.[1];
-    if (this.#isLocal && !this.#isLastPass)
+    if (this.#isLocal && !this.#isLastRound)
       return running.filter((host) => this.#hasAllReports && hostsAheadOf(host, replicas).length === 0);
     if (this.#isLocal || latest === undefined) return running;
     if (!isQuorumOf(latest, (host) => running.includes(host))) {

@@ -12,20 +12,27 @@ import { notExecuted, unknownOutcome } from "../../group/outcomes.js";
 import { submitProposal } from "../../group/requests.js";
 import type { Fill } from "../../process/backup-io.js";
 import { asError, type Task, together } from "../../task.js";
-import { electionTimeouts, hostsOf, hostsText, isHostDown, listOf, ownIdOf, type Root, readList, started } from "../host-view.js";
-import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";
-import type { Capacity } from "../list/capacity.js";
-import { type GroupCalls, refused } from "../list/group-calls.js";
+import {
+  electionTimeouts,
+  hostsOf,
+  hostsText,
+  isHostDown,
+  listOf,
+  ownIdOf,
+  type Root,
+  readList,
+  started,
+} from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
+import type { GroupCalls } from "../groups/group-calls.js";
 import { decodeOutcome, type GroupList } from "../list/group-list.js";
+import type { GroupName, GroupRecord } from "../list/group-record.js";
 import { type Claim, encodeDrop, encodePublish, encodeReserve } from "../list/reservations.js";
+import type { Capacity } from "../placement/capacity.js";
 import type { Placer } from "../placement/placer.js";
 import type { Run } from "./run.js";
 import type { Transfers } from "./transfers.js";
 
-/** How many election timeouts a restore waits for the group that has its name to stop. */
-const STOP_TIMEOUTS = 30;
-/** After this many election timeouts, the leader of group 0 drops the reservations of a host that is down. */
-const ORPHAN_TIMEOUTS = 10;
 /** A command is repeated if group 0 changes its leader. */
 const MAX_PROPOSALS = 3;
 
@@ -67,7 +74,7 @@ export class GroupRestorer {
     const { root, placer } = this.#parts;
     yield* readList(run, root);
     const own = started(root).running.raft.id;
-    if (!hostsOf(root).includes(own)) throw refused("unknownMember", "this host is not a member: add it first");
+    if (!hostsOf(root).includes(own)) throw notExecuted("unknownMember", "this host is not a member: add it first");
     if (placer.isOn) yield* placer.recorded(run, own);
     return listOf(started(root));
   }
@@ -90,7 +97,7 @@ export class GroupRestorer {
     const { root, capacity } = this.#parts;
     const { name } = backup;
     if (this.#active.has(name))
-      throw refused("invalidArgument", `the group ${shown(name)} is already being restored: await that call`);
+      throw notExecuted("invalidArgument", `the group ${shown(name)} is already being restored: await that call`);
     const founding = this.#votersOf(name, wanted.members);
     const isTaken = listOf(started(root)).isTaken(name);
     const endCreation = isTaken ? capacity.reserveExisting(name) : capacity.reserve(name, founding.voters);
@@ -111,10 +118,9 @@ export class GroupRestorer {
     const founding = calls.initialConfigurationOf(name, placer.isOn ? null : members);
     const down = founding.voters.filter((id) => isHostDown(root, id));
     if (down.length === 0) return founding;
-    throw new RaftError(
+    throw notExecuted(
       "votersNotReady",
       `the group ${shown(name)} needs all its voters, which include ${hostsText(down)}: start those hosts, or remove them from the cluster`,
-      { outcome: "not-executed", retry: "now" },
     );
   }
 
@@ -185,7 +191,7 @@ export class GroupRestorer {
 
   #awaitStop(run: Run, name: string, group: number, force: boolean): Task<unknown> {
     const { root, calls } = this.#parts;
-    const expiresAt = root.clock.now() + electionTimeouts(root, STOP_TIMEOUTS);
+    const expiresAt = root.clock.now() + electionTimeouts(root, TIMEOUTS.restoreStop);
     return run.detached((call) => calls.finishRemoval(call, { name, group }, force), { expiresAt });
   }
 
@@ -216,7 +222,8 @@ export class GroupRestorer {
     const unfilled = [...listOf(root).reservations.all].filter(({ isFilled }) => !isFilled);
     for (const id of this.#seenAt.keys()) if (!unfilled.some(({ owner }) => owner === id)) this.#seenAt.delete(id);
     for (const { owner } of unfilled) if (!this.#seenAt.has(owner) || !isHostDown(root, owner)) this.#seenAt.set(owner, now);
-    const isLost = (id: MemberId): boolean => (this.#seenAt.get(id) ?? now) < now - electionTimeouts(root, ORPHAN_TIMEOUTS);
+    const isLost = (id: MemberId): boolean =>
+      (this.#seenAt.get(id) ?? now) < now - electionTimeouts(root, TIMEOUTS.orphanedReservation);
     const orphans = unfilled.filter(({ owner, record }) =>
       owner === own ? !this.#active.has(record.name) : role === "leader" && isLost(owner),
     );
@@ -233,18 +240,13 @@ export function groupExists(name: string, { mayReplace, part }: Pick<Wanted, "ma
   const message = mayReplace
     ? `the group ${shown(name)} is not of the same kind as the backup: check the name and the backup`
     : `the group ${shown(name)} exists, and a restore never overwrites data by default: ${remedy}`;
-  return new RaftError("invalidArgument", message, {
-    outcome: "not-executed",
-    retry: "never",
-    reason: "groupExists",
-    value: name,
-  });
+  return notExecuted("invalidArgument", message, { reason: "groupExists", value: name });
 }
 
 export function restoreIsOpen(): RaftError {
   const message =
     "the restore of another backup has not finished: repeat it, or cancel it with host.cancelRestore (quorate restore --cancel)";
-  return new RaftError("changePending", message, { outcome: "not-executed", retry: "never" });
+  return notExecuted("changePending", message, { retry: "never" });
 }
 
 export function takenOver(): RaftError {

@@ -9,17 +9,15 @@ import type { BackupSource } from "../../group/online-backup.js";
 import { deadline, submitRead } from "../../group/requests.js";
 import type { Directory } from "../../process/data-directory.js";
 import { call, perform, type Task } from "../../task.js";
-import { isRemoved, type Root, readList } from "../host-view.js";
+import { isRemoved, type Root, readList } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import { type DescriptorReserve, LACKS_DESCRIPTORS } from "../lifecycle/descriptor-reserve.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
 import type { GroupPhases } from "../lifecycle/group-phases.js";
 import type { LocalGroups } from "../lifecycle/local-groups.js";
+import type { GroupRecord } from "../list/group-record.js";
 import { fillGroup, tryLoading } from "./fill-group.js";
 import type { TransferJob } from "./transfers.js";
 import { CHUNK_BYTES, type Job, type JobContext } from "./transfers.js";
-
-/** How many election timeouts a restored group may take to elect a leader, once it is loaded. */
-const ELECTION_TIMEOUTS = 60;
 
 interface Parts<Machine extends StateMachine> {
   readonly root: Root;
@@ -105,7 +103,7 @@ function* awaitService<Machine extends StateMachine>(
       const expiresAt = deadline(root, electionTimeoutMs);
       const { node } = yield* run.detached((own) => local.waiters.whenOpen(own, group, "executed"), { expiresAt });
       if (node.isNonMember) throw new Error("the group has moved away");
-      yield* run.wait((done) => submitRead(node, "linearizable", ELECTION_TIMEOUTS * electionTimeoutMs, done));
+      yield* run.wait((done) => submitRead(node, "linearizable", TIMEOUTS.restoredElection * electionTimeoutMs, done));
       return EMPTY_BYTES;
     } catch (error) {
       if (isRemoved(root, group)) return EMPTY_BYTES;

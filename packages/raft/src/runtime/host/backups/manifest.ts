@@ -11,7 +11,7 @@ import { ifThere, listFolder, readWhole } from "../../log/read.js";
 import { type Disk, DiskError } from "../../ports.js";
 import { readBackup } from "../../process/backup-io.js";
 import { asError, type Task, together } from "../../task.js";
-import { groupsText } from "../host-view.js";
+import { groupsText } from "../common/host-view.js";
 
 export const MANIFEST = "manifest.json";
 const PRODUCT = "quorate cluster backup";

@@ -3,13 +3,13 @@
 import { RaftError } from "../../api/errors.js";
 import { AbortableCall } from "../../process/abortable-call.js";
 import { asError, type Task, together } from "../../task.js";
-import { electionTimeouts, type Root } from "../host-view.js";
+import { electionTimeouts, type Root } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 
 import type { BackupProgress, GroupFailure } from "./manifest.js";
 
-/** The groups that have failed are tried again, after a pause that is long enough for an election. */
-const PASSES = 4;
-const PAUSE_TIMEOUTS = 2;
+/** The groups that have failed are tried again in the next round. */
+const ROUNDS = 4;
 
 export class Run extends AbortableCall {
   readonly #root: Root;
@@ -43,17 +43,17 @@ export class Run extends AbortableCall {
     this.check();
   };
 
-  /** Returns the groups for which `body` has failed in every pass, or with an error that rules out a retry. */
+  /** Returns the groups for which `body` has failed in every round, or with an error that rules out a retry. */
   *forEach(
     names: readonly string[],
     maxConcurrent: number,
     body: (name: string) => Task<void>,
-    beforePass?: (isLast: boolean) => Task<void>,
+    beforeRound?: (isLast: boolean) => Task<void>,
   ): Task<readonly GroupFailure[]> {
     const failures = new Map<string, Error>();
-    for (let pass = 0, left = names; pass < PASSES && left.length > 0; pass += 1) {
-      if (pass > 0) yield* this.pause({ duration: electionTimeouts(this.#root, PAUSE_TIMEOUTS) });
-      if (beforePass !== undefined) yield* beforePass(pass === PASSES - 1);
+    for (let round = 0, left = names; round < ROUNDS && left.length > 0; round += 1) {
+      if (round > 0) yield* this.pause({ duration: electionTimeouts(this.#root, TIMEOUTS.backupRetry) });
+      if (beforeRound !== undefined) yield* beforeRound(round === ROUNDS - 1);
       yield* together(
         left.map((name) => () => this.#attempt(name, body, failures)),
         maxConcurrent,

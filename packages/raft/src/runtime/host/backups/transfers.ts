@@ -7,6 +7,7 @@
  * ping finds the job idle although the caller still waits, a note was lost with its connection, and the transfer fails.
  */
 
+import { invariant } from "../../../core/invariants.js";
 import { EMPTY_BYTES, type MemberId, type Micros } from "../../../core/types.js";
 import { decodeUtf8, encodeUtf8Lossy } from "../../../core/utf8.js";
 import { memberName } from "../../member-id.js";
@@ -15,11 +16,10 @@ import type { Exchange } from "../../process/exchange.js";
 import { perform, runTask, type Task } from "../../task.js";
 import type { NoteOfKind, ResponseTo } from "../../wire/host-notes.js";
 import { encodeNote } from "../../wire/payload.js";
-import { electionTimeouts, isHostDown, ownIdOf, type Root } from "../host-view.js";
+import { electionTimeouts, isHostDown, ownIdOf, type Root } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 
 export const CHUNK_BYTES = 256 * 1024;
-/** After this many election timeouts without a note, each side gives up. Chunks can queue for long on a slow link. */
-const SILENT_TIMEOUTS = 30;
 const MAX_JOBS = 256;
 
 type TransferRequest = NoteOfKind<"transferRequest">;
@@ -96,6 +96,7 @@ export class Transfers {
     const request = { kind: "transferRequest", requestId, sequence: 0, job, subject, step: "chunk", data: EMPTY_BYTES } as const;
     const outgoing: Outgoing = { to, request, heardAt: 0, settle: null };
     const send = (data: Uint8Array, settle: NonNullable<Outgoing["settle"]>): void => {
+      invariant(outgoing.settle === null, "a transfer has one chunk in flight", `group ${subject}`);
       const obstacle = this.#obstacleOf(to);
       if (obstacle !== null) return settle(new Error(obstacle));
       outgoing.request = { ...request, sequence: outgoing.request.sequence + 1 };
@@ -195,10 +196,10 @@ export class Transfers {
     for (const to of this.#unsent.keys()) this.#sendWaiting(to);
     const now = root.clock.now();
     if (now < this.#nextPingAt) return;
-    this.#nextPingAt = now + electionTimeouts(root, 1);
-    const silentSince = now - electionTimeouts(root, SILENT_TIMEOUTS);
+    this.#nextPingAt = now + electionTimeouts(root, TIMEOUTS.transferPing);
+    const silentSince = now - electionTimeouts(root, TIMEOUTS.transferSilence);
     const isLost = (host: MemberId, heardAt: Micros): boolean =>
-      heardAt < (isHostDown(root, host) ? now - electionTimeouts(root, 3) : silentSince);
+      heardAt < (isHostDown(root, host) ? now - electionTimeouts(root, TIMEOUTS.transferHostDown) : silentSince);
     for (const { from, heardAt, run } of this.#running.values())
       if (isLost(from, heardAt)) run.abort(new Error("the transfer was interrupted"));
     for (const { to, heardAt, request, settle } of [...this.#outgoing.values()])

@@ -4,7 +4,7 @@ import type { Index, Micros, Term } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
 import { submitRead } from "../../group/requests.js";
 import { perform, runTask, type Task, together } from "../../task.js";
-import { electionTimeouts, type HostView, listOf } from "../host-view.js";
+import { electionTimeouts, type HostView, listOf } from "../common/host-view.js";
 
 const MAX_READS = 128;
 

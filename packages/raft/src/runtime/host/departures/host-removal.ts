@@ -2,7 +2,7 @@
  * Keeps the removal of hosts from costing a group its quorum. A removed host stops all its groups and never returns, so such a group
  * could not even replace it.
  *
- * A call marks the hosts, waits until every group has released them (verdict.ts), and lets them leave service (farewell.ts). Its change
+ * A call marks the hosts, waits until every group has released them (verdict.ts), and lets them leave service (lame-duck.ts). Its change
  * then names the configuration of group 0 that was checked, so two concurrent removals cannot pass separately: the later one is checked
  * again.
  */
@@ -25,19 +25,15 @@ import type { AbortableCall, Interruption, Listeners } from "../../process/abort
 import { attempt, notify, startCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
 import { asError } from "../../task.js";
-import { electionTimeouts, hostsOf, placementOf, readList } from "../host-view.js";
-import type { Farewell } from "./farewell.js";
+import { electionTimeouts, hostsOf, placementOf, readList } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
+import type { LameDuck } from "./lame-duck.js";
 import { type ReleaseParts, Releases, type Round } from "./releases.js";
 import { RemovalMarks } from "./removal-marks.js";
 import { refusalOfRemoval, warningsOfRemoval } from "./removal-texts.js";
 
-/** How many election timeouts a forced removal waits for leaders, so that it does not report healthy groups as lost. */
-const FORCED_TIMEOUTS = 3;
-/** The change itself gets at least this many election timeouts, however long the check took. */
-const MIN_CHANGE_TIMEOUTS = 2;
-
 interface Parts extends ReleaseParts {
-  readonly farewell: Farewell;
+  readonly lameDuck: LameDuck;
 }
 
 interface Removal {
@@ -127,7 +123,7 @@ export class HostRemoval {
 
   /** Throws a RaftError to refuse the change. */
   *#check(removal: Removal): Task<Checked> {
-    const { root, farewell } = this.#parts;
+    const { root, lameDuck } = this.#parts;
     const { call, wanted, options, expiresAt } = removal;
     const names = wanted.kind === "members" ? (wanted.remove ?? []) : [];
     // `submitChange` refuses the call itself if the host has stopped, or knows no leader or no such member.
@@ -145,16 +141,16 @@ export class HostRemoval {
 
     const releases = new Releases(this.#parts, { kind: "removal", leaving }, yield* this.#mark(removal, leaving));
     let round = yield* this.#awaitReleases(removal, releases, leaving);
-    const hasTime = (): boolean => root.clock.now() < expiresAt - electionTimeouts(root, MIN_CHANGE_TIMEOUTS);
+    const hasTime = (): boolean => root.clock.now() < expiresAt - electionTimeouts(root, TIMEOUTS.minHostChange);
     // A replica can have failed during a long wait.
-    if (yield* farewell.awaitIdle(call, leaving, hasTime)) round = yield* this.#awaitReleases(removal, releases, leaving);
+    if (yield* lameDuck.awaitIdle(call, leaving, hasTime)) round = yield* this.#awaitReleases(removal, releases, leaving);
     const warnings = warningsOfRemoval(leaving, round, placementOf(root) !== null);
     return { options: { ...options, expectedIndex, timeoutMs: this.#remainingMs(removal) }, warnings };
   }
 
   #remainingMs({ expiresAt }: Removal): number {
     const { root } = this.#parts;
-    return Math.ceil(Math.max(expiresAt - root.clock.now(), electionTimeouts(root, MIN_CHANGE_TIMEOUTS)) / 1000);
+    return Math.ceil(Math.max(expiresAt - root.clock.now(), electionTimeouts(root, TIMEOUTS.minHostChange)) / 1000);
   }
 
   /** Returns the index of the list after which leaders must be confirmed. */
@@ -182,7 +178,7 @@ export class HostRemoval {
     const { force = false } = removal.options;
     const isGivenUp = (name: string): boolean => force === true || (force !== false && force.includes(name));
     const startedAt = root.clock.now();
-    const givesUpAt = Math.min(removal.expiresAt, startedAt + electionTimeouts(root, FORCED_TIMEOUTS));
+    const givesUpAt = Math.min(removal.expiresAt, startedAt + electionTimeouts(root, TIMEOUTS.forcedRemoval));
     for (;;) {
       const round = yield* releases.nextRound(removal.call);
       const [needed = [], unconfirmed = []] = [round.needed, round.unconfirmed].map((all) =>

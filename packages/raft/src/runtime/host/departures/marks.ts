@@ -6,40 +6,16 @@
  * 2. It promotes no replica on a host that is marked or gone. For a retirement, placement/move-rules.ts sees to that.
  * 3. If the group's voters are a quorum without the hosts of a removal, they must remain one, and so must those that are running.
  */
+
 import type { Configuration } from "../../../core/membership/configuration.js";
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { MemberId, Term } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { Group } from "../../group/group.js";
 import { submitRead } from "../../group/requests.js";
-import { memberName } from "../../member-id.js";
-import { hostsOf, hostsText, isHostDown, listOf, type Root } from "../host-view.js";
+import { hostsOf, hostsText, type Root } from "../common/host-view.js";
+import { adviceOnMark, isBeingRemoved, removalsIn } from "../common/marked-hosts.js";
 import { termLedBy } from "./confirmed-leaders.js";
-
-/** The hosts of each removal in progress. Once its change is in the log of group 0, that entry takes the place of its mark. */
-export function removalsIn(root: Root): readonly (readonly MemberId[])[] {
-  const list = listOf(root);
-  if (list === "notStarted" || root.running === null) return [];
-  const changing = removedBy(root.running.raft.configuration);
-  return [...Array.from(list.marks.values(), ({ hosts }) => hosts), ...(changing.length > 0 ? [changing] : [])];
-}
-
-export function removedBy({ staged, voters, votersOutgoing, learners }: Configuration): readonly MemberId[] {
-  return staged?.remove ?? votersOutgoing.filter((id) => !voters.includes(id) && !learners.includes(id));
-}
-
-export function isBeingRemoved(root: Root, id: MemberId): boolean {
-  return removalsIn(root).some((hosts) => hosts.includes(id));
-}
-
-/** What to add to a message about this marked host. A mark outlives a crash of its owner, whose call may still be going on. */
-export function adviceOnMark(root: Root, id: MemberId): string {
-  const list = listOf(root);
-  const marks = list === "notStarted" ? [] : [...list.marks.values()];
-  const owner = marks.find((mark) => mark.hosts.includes(id) && isHostDown(root, mark.owner))?.owner;
-  if (owner === undefined) return "";
-  return ` on ${memberName(owner)}, which is down: start ${memberName(owner)}, or remove it with host.membership.remove(${JSON.stringify(memberName(owner))})`;
-}
 
 export interface Surroundings {
   readonly hosts: readonly MemberId[];

@@ -1,11 +1,12 @@
 /** Collects the groups' releases of departing hosts, in rounds of surveys. verdict.ts judges each round. */
 
+import { invariant } from "../../../core/invariants.js";
 import type { Index, MemberId } from "../../../core/types.js";
 import type { AbortableCall } from "../../process/abortable-call.js";
 import { throwIfStopped } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
-import { hostsOf, hostsText, listOf, type StartedRoot } from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
+import { hostsOf, hostsText, listOf, type StartedRoot } from "../common/host-view.js";
+import type { GroupRecord } from "../list/group-record.js";
 import { hasStandIn } from "../list/stand-in.js";
 import type { GroupSurveys, Selection, Survey } from "../locating/group-surveys.js";
 import type { ConfirmedLeaders } from "./confirmed-leaders.js";
@@ -34,6 +35,7 @@ export class Releases {
 
   /** `markedAt` is the index in group 0 at which the hosts were marked. */
   constructor(parts: ReleaseParts, departure: Departure, markedAt: Index) {
+    invariant(markedAt > 0, "groups release only a marked host", () => hostsText(departure.leaving));
     this.#parts = parts;
     this.#departure = departure;
     this.#markedAt = markedAt;

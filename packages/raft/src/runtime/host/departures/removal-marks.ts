@@ -10,7 +10,7 @@ import type { ProposeResult } from "../../api/node.js";
 import { submitProposal } from "../../group/requests.js";
 import type { AbortableCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
-import { hostsOf, listOf, type StartedRoot } from "../host-view.js";
+import { hostsOf, listOf, type StartedRoot } from "../common/host-view.js";
 import { encodeMark, encodeUnmark, type RemovalMark } from "../list/group-list.js";
 
 /** Whether the change that removes the marked hosts is staged. It keeps its mark, so that it is checked again (waiting-removal.ts). */

@@ -1,13 +1,15 @@
 /** What the caller of a host's removal is told. The harmless remedy comes first, and a loss only together with its condition. */
+
 import type { MemberId } from "../../../core/types.js";
-import { RaftError } from "../../api/errors.js";
+import type { RaftError } from "../../api/errors.js";
+import { notExecuted } from "../../group/outcomes.js";
 import { memberName } from "../../member-id.js";
-import { groupsText, hostsText } from "../host-view.js";
+import { groupsText, hostsText } from "../common/host-view.js";
 import { type Round, remedyFor } from "./releases.js";
 
 const GROUPS_PER_WARNING = 100;
 
-export function objectionTo(leaving: readonly MemberId[], round: Round, isPlaced: boolean): string {
+export function obstacleText(leaving: readonly MemberId[], round: Round, isPlaced: boolean): string {
   const { needed, unconfirmed, down } = round;
   const hosts = hostsText(leaving);
   const move = isPlaced
@@ -20,10 +22,10 @@ export function objectionTo(leaving: readonly MemberId[], round: Round, isPlaced
 }
 
 export function refusalOfRemoval(leaving: readonly MemberId[], round: Round, isPlaced: boolean): RaftError {
-  return new RaftError(
+  return notExecuted(
     "votersNotReady",
-    `${objectionTo(leaving, round, isPlaced)}. Only if a group's majority is permanently lost, give that group up with force: [name] (--force-group NAME)`,
-    { outcome: "not-executed", retry: "never", reason: "groupsStranded", value: [...round.needed, ...round.unconfirmed] },
+    `${obstacleText(leaving, round, isPlaced)}. Only if a group's majority is permanently lost, give that group up with force: [name] (--force-group NAME)`,
+    { retry: "never", reason: "groupsStranded", value: [...round.needed, ...round.unconfirmed] },
   );
 }
 

@@ -2,18 +2,16 @@
 
 import type { MemberId } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
-import { shown } from "../../api/given-options.js";
-import type { ErrorReason } from "../../api/structured-error.js";
-import { type GiveUp, type Settle, unknownOutcome } from "../../group/outcomes.js";
+import { invalid, shown } from "../../api/given-options.js";
+import { type GiveUp, notExecuted, type Settle, unknownOutcome } from "../../group/outcomes.js";
 import { refuseIfStopped } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import type { AbortableCall, Interruption, Limit } from "../../process/abortable-call.js";
 import { causeText, optionalDeadline, startCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
-import { hostsOf, hostsText, listOf, ownIdOf, placementOf, type Root, readList } from "../host-view.js";
-import { MAX_REPLICAS } from "../list/capacity.js";
-import { refused } from "../list/group-calls.js";
-import { hostIn, type PlacedHost, type Placement } from "../placement/placement.js";
+import { hostsOf, hostsText, listOf, ownIdOf, placementOf, type Root, readList } from "../common/host-view.js";
+import { hostIn, type PlacedHost, type Placement } from "../list/placement.js";
+import { MAX_REPLICAS } from "../placement/capacity.js";
 import type { Placer } from "../placement/placer.js";
 import { proposePlacement, withStage } from "../placement/registrar.js";
 import { backlogOfHost, hasAllReports, type RetirementProgress } from "../placement/status.js";
@@ -99,7 +97,7 @@ export class RetireCalls {
       yield* readList(call, root);
       const id = hostsOf(root).find((each) => memberName(each) === name);
       if (id === undefined)
-        throw refused(
+        throw notExecuted(
           "unknownMember",
           `${shown(name)} is not a host, or has already been retired: the hosts are ${hostsText(hostsOf(root))}`,
         );
@@ -107,11 +105,10 @@ export class RetireCalls {
       const host = hostIn(placement, id);
       if (host === undefined || (host.stage !== "active" && stage === "retiring")) return id;
       if (host.stage === "leaving")
-        throw refusal(
-          `it is too late to cancel the retirement of ${name}, because the host is being removed`,
-          "hostRetiring",
-          name,
-        );
+        throw invalid(`it is too late to cancel the retirement of ${name}, because the host is being removed`, {
+          reason: "hostRetiring",
+          value: name,
+        });
       if (stage === "retiring") this.#checkRemaining(placement, host);
       try {
         if (yield* call.detached(() => proposePlacement(root, withStage(placement, id, stage)))) return id;
@@ -131,20 +128,14 @@ export class RetireCalls {
     const { length } = voters.filter((each) => each !== id && (hostIn(placement, each)?.stage ?? "active") === "active");
     const leaves = `retiring ${name} would leave ${length} ${length === 1 ? "host" : "hosts"}`;
     if (length < replicas)
-      throw refusal(
+      throw invalid(
         `${leaves} for ${replicas} replicas: first add a host under a new name (host.membership.add). If ${name} is permanently lost and must keep its name or address, remove it instead with host.membership.remove(${JSON.stringify(name)}), start it with an empty directory and the join option, and add it again`,
-        "tooFewHosts",
-        name,
+        { reason: "tooFewHosts", value: name },
       );
     if (list.size * replicas > length * MAX_REPLICAS)
-      throw refusal(
+      throw invalid(
         `${leaves} for ${list.size * replicas} replicas, but a host can run only ${MAX_REPLICAS}: first add a host (host.membership.add), or remove groups`,
-        "tooFewHosts",
-        name,
+        { reason: "tooFewHosts", value: name },
       );
   }
-}
-
-export function refusal(message: string, reason: ErrorReason, value?: string): RaftError {
-  return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "never", reason, value });
 }

@@ -9,18 +9,15 @@ import { submitChange } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import { AbortableCall } from "../../process/abortable-call.js";
 import { asError, runTask, type Task } from "../../task.js";
-import { electionTimeouts, hostsOf, hostsText, placementOf, revisionOf, type StartedRoot } from "../host-view.js";
+import { electionTimeouts, hostsOf, hostsText, placementOf, revisionOf, type StartedRoot } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
+import { retiringIn } from "../list/placement.js";
 import type { Announcements } from "../placement/announcements.js";
-import { retiringIn } from "../placement/placement.js";
 import { proposePlacement, withStage } from "../placement/registrar.js";
 import { backlogOfHost, forcedRemovalOf, isStuckSince, type Unmoved } from "../placement/status.js";
-import type { Farewell } from "./farewell.js";
+import type { LameDuck } from "./lame-duck.js";
 import { type ReleaseParts, Releases, remedyFor } from "./releases.js";
 
-/** The election timeouts between two checks, each of which makes every host report on all its groups. */
-const CHECK_TIMEOUTS = 2;
-/** The same while groups hold up the retirement, which can last for days. */
-const BLOCKED_CHECK_TIMEOUTS = 10;
 /** Two checks can meet two unrelated elections, because they are far apart while the retirement is held up. */
 const STUCK_CHECKS = 3;
 
@@ -30,11 +27,11 @@ interface Findings {
   /** The groups that every check has found unconfirmed since then. One that is only between two leaders is not reported. */
   unconfirmed: ReadonlyMap<string, { readonly since: Micros; readonly checks: number }>;
   /** The groups that hold up the retirement, and that no leader reports. */
-  blockers: readonly Unmoved[];
+  obstacles: readonly Unmoved[];
 }
 
 interface RetirementParts extends ReleaseParts {
-  readonly farewell: Farewell;
+  readonly lameDuck: LameDuck;
 }
 
 export class Retirements {
@@ -52,8 +49,8 @@ export class Retirements {
     this.#announcements = announcements;
   }
 
-  get blockers(): readonly Unmoved[] {
-    return [...this.#findings.values()].flatMap(({ blockers }) => blockers);
+  get obstacles(): readonly Unmoved[] {
+    return [...this.#findings.values()].flatMap(({ obstacles }) => obstacles);
   }
 
   tick(): void {
@@ -69,9 +66,10 @@ export class Retirements {
       () => this.#advance(new AbortableCall(root)),
       () => {
         const isBlocked = [...this.#findings].some(
-          ([id, { blockers }]) => blockers.length > 0 || backlogOfHost(root, this.#announcements, id).stuck > 0,
+          ([id, { obstacles }]) => obstacles.length > 0 || backlogOfHost(root, this.#announcements, id).stuck > 0,
         );
-        this.#nextCheckAt = root.clock.now() + electionTimeouts(root, isBlocked ? BLOCKED_CHECK_TIMEOUTS : CHECK_TIMEOUTS);
+        this.#nextCheckAt =
+          root.clock.now() + electionTimeouts(root, isBlocked ? TIMEOUTS.blockedRetirementCheck : TIMEOUTS.retirementCheck);
       },
     );
   }
@@ -86,7 +84,7 @@ export class Retirements {
       const findings = this.#findings.getOrInsertComputed(id, () => ({
         releases: new Releases(this.#parts, { kind: "retirement", leaving: [id] }, revision),
         unconfirmed: new Map(),
-        blockers: [],
+        obstacles: [],
       }));
       if (stage === "leaving" || (yield* this.#release(call, id, findings))) yield* this.#remove(call, id, findings);
     }
@@ -102,7 +100,7 @@ export class Retirements {
     const { staged } = root.running.raft.configuration;
     if (staged !== null) {
       const cause = `the addition of ${hostsText(staged.promote)} is still in progress: wait for it, or cancel it with host.membership.cancel()`;
-      findings.blockers = [cannotRemove(host, cause)];
+      findings.obstacles = [cannotRemove(host, cause)];
       return false;
     }
     const round = yield* findings.releases.nextRound(call);
@@ -114,7 +112,7 @@ export class Retirements {
       }),
     );
     const ifLost = `Only if its majority is permanently lost, give it up with ${forcedRemovalOf(host)}`;
-    findings.blockers = [...findings.unconfirmed]
+    findings.obstacles = [...findings.unconfirmed]
       .filter(([, { since, checks }]) => checks >= STUCK_CHECKS && isStuckSince(root, since))
       .map(([name]) => ({ name, members: [host], reason: `it has no leader: ${remedyFor(name, round)}. ${ifLost}` }));
     if (round.needed.length + round.unconfirmed.length > 0 || revisionOf(root) !== revision) return false;
@@ -123,7 +121,7 @@ export class Retirements {
 
   *#remove(call: AbortableCall, host: MemberId, findings: Findings): Task<void> {
     const root = this.#root;
-    yield* this.#parts.farewell.awaitIdle(call, [host], () => root.running.raft.role === "leader");
+    yield* this.#parts.lameDuck.awaitIdle(call, [host], () => root.running.raft.role === "leader");
     // The change names the host, so the index keeps it from reaching a successor with the same name.
     const expectedIndex = root.running.raft.configurationIndex;
     if (!hostsOf(root).includes(host)) return;
@@ -131,7 +129,7 @@ export class Retirements {
     try {
       yield* call.request((done) => submitChange(root, { kind: "members", remove: [memberName(host)] }, options, done));
     } catch (error) {
-      findings.blockers = [cannotRemove(host, asError(error).message)];
+      findings.obstacles = [cannotRemove(host, asError(error).message)];
     }
   }
 }

@@ -10,7 +10,7 @@
 import type { MemberId } from "../../../core/types.js";
 import { memberName } from "../../member-id.js";
 import type { GroupReport } from "../../wire/host-notes.js";
-import { isQuorumOf } from "../locating/group-reports.js";
+import { isQuorumOf } from "../common/group-reports.js";
 import type { Survey } from "../locating/group-surveys.js";
 
 export interface Departure {

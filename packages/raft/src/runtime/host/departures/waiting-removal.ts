@@ -6,14 +6,12 @@
 import type { Index, Micros } from "../../../core/types.js";
 import { AbortableCall } from "../../process/abortable-call.js";
 import { runTask } from "../../task.js";
-import { electionTimeouts, listOf, placementOf } from "../host-view.js";
+import { electionTimeouts, listOf, placementOf } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import type { RemovalMark } from "../list/group-list.js";
 import { type ReleaseParts, Releases } from "./releases.js";
 import { awaitsChange } from "./removal-marks.js";
-import { objectionTo } from "./removal-texts.js";
-
-/** The election timeouts between two checks, each of which makes every host report on all its groups. */
-const CHECK_TIMEOUTS = 5;
+import { obstacleText } from "./removal-texts.js";
 
 interface Check {
   readonly mark: Index;
@@ -21,7 +19,7 @@ interface Check {
   /** Infinite while a round is in progress. */
   nextAt: Micros;
   holdsUntil: Micros;
-  objection: string | null;
+  obstacle: string | null;
 }
 
 export class WaitingRemoval {
@@ -33,10 +31,10 @@ export class WaitingRemoval {
   }
 
   /** Why the staged change of group 0 is held back, or null. */
-  get objection(): string | null {
+  get obstacle(): string | null {
     const check = this.#check;
     const { root } = this.#parts;
-    return check !== null && root.running.raft.role === "leader" && this.#mark?.[0] === check.mark ? check.objection : null;
+    return check !== null && root.running.raft.role === "leader" && this.#mark?.[0] === check.mark ? check.obstacle : null;
   }
 
   /** The mark of the staged change. An earlier one belongs to another call, whose host may be down and unable to withdraw it. */
@@ -53,7 +51,7 @@ export class WaitingRemoval {
     const [mark, { hosts }] = latest;
     if (this.#check?.mark !== mark) {
       const releases = new Releases(this.#parts, { kind: "removal", leaving: hosts }, mark);
-      this.#check = { mark, releases, nextAt: 0, holdsUntil: 0, objection: null };
+      this.#check = { mark, releases, nextAt: 0, holdsUntil: 0, obstacle: null };
     }
     const check = this.#check;
     if (root.clock.now() < check.holdsUntil) return true;
@@ -63,12 +61,12 @@ export class WaitingRemoval {
       () => check.releases.nextRound(new AbortableCall(root)),
       (_error, round) => {
         const now = root.clock.now();
-        check.nextAt = now + electionTimeouts(root, CHECK_TIMEOUTS);
+        check.nextAt = now + electionTimeouts(root, TIMEOUTS.stagedRemovalCheck);
         if (round === null) return;
         const isReleased = round.needed.length + round.unconfirmed.length === 0;
-        check.objection = isReleased
+        check.obstacle = isReleased
           ? null
-          : `the change of hosts is waiting: ${objectionTo(hosts, round, placementOf(root) !== null)}. To give the change up, call host.membership.cancel`;
+          : `the change of hosts is waiting: ${obstacleText(hosts, round, placementOf(root) !== null)}. To give the change up, call host.membership.cancel`;
         if (isReleased) check.holdsUntil = now + electionTimeouts(root, 1);
         root.running.driver.schedule();
       },

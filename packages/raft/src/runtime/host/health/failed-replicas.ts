@@ -1,5 +1,5 @@
 /** The replicas that this host should run, but cannot. Each leaves its group with one copy less, until an operator acts. */
-import type { HostView } from "../host-view.js";
+import type { HostView } from "../common/host-view.js";
 
 export interface FailedReplica {
   readonly name: string;

@@ -4,23 +4,21 @@
  *
  * A replica quiesces only if it has its leader's whole log, so an idle group needs no check. An awake one proves the same with a read.
  */
+
 import type { Index, Micros } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
 import { submitRead } from "../../group/requests.js";
-import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf } from "../host-view.js";
+import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "../lifecycle/descriptor-reserve.js";
 
-/** Replicas that stay without a leader are given up on once no other has caught up for this many election timeouts. */
-const LEADERLESS_TIMEOUTS = 10;
-/** The same limit for a replica whose leader may be on an unreachable host. */
-const UNREACHABLE_TIMEOUTS = 60;
 const MAX_READS = 128;
 const POLL_MICROS = 10_000;
 
 interface Subject extends HostView {
   /** Whether groups that existed at this index of the group list have yet to be opened here. */
   isOpening(through: number): boolean;
-  readonly farewell: { readonly isLeaving: boolean };
+  readonly lameDuck: { readonly isLeaving: boolean };
 }
 
 /** The check goes through these stages once. After the last replica has caught up, only group 0 and broken replicas matter. */
@@ -46,10 +44,10 @@ export class HostReadiness {
   }
 
   /** Why the host is not ready, or null if it is. */
-  get blocker(): string | null {
+  get obstacle(): string | null {
     const { root } = this.#host;
-    if (root.isUp && this.#host.farewell.isLeaving) return "the host is being removed from the cluster";
-    if (!root.readiness.isReady) return root.readiness.blocker;
+    if (root.isUp && this.#host.lameDuck.isLeaving) return "the host is being removed from the cluster";
+    if (!root.readiness.isReady) return root.readiness.obstacle;
     if (this.#isMostlyBroken) return this.#describeBroken();
     if (this.#stage.is !== "catchingUp") return "the host is opening its groups";
     const { pending } = this.#stage;
@@ -79,7 +77,7 @@ export class HostReadiness {
     const { clock, health, hasStopped, readiness } = this.#host.root;
     const isFaulty = hasStopped || health.stall !== null || (readiness.isReady && this.#isMostlyBroken);
     const hasTimeLeft = clock.now() < this.#startedAt + timeoutMs * 1000;
-    if (this.blocker === null || isFaulty || !hasTimeLeft) return done();
+    if (this.obstacle === null || isFaulty || !hasTimeLeft) return done();
     clock.setTimer(clock.now() + POLL_MICROS, () => this.whenDecided(timeoutMs, done));
   }
 
@@ -106,8 +104,8 @@ export class HostReadiness {
   #skipLeaderless(pending: Set<Group>): void {
     const { root } = this.#host;
     const waited = root.clock.now() - this.#progressAt;
-    if (waited <= electionTimeouts(root, LEADERLESS_TIMEOUTS)) return;
-    const skipsAll = waited > electionTimeouts(root, UNREACHABLE_TIMEOUTS);
+    if (waited <= electionTimeouts(root, TIMEOUTS.readyWithoutLeader)) return;
+    const skipsAll = waited > electionTimeouts(root, TIMEOUTS.readyWithoutHost);
     for (const group of pending) if (skipsAll || !this.#mayMissLeader(group)) pending.delete(group);
   }
 

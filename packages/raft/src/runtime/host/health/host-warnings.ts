@@ -2,7 +2,15 @@
 import type { Group } from "../../group/group.js";
 import { memberName } from "../../member-id.js";
 import { type Timer, Timers } from "../../timers.js";
-import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf, listOf, placementOf } from "../host-view.js";
+import {
+  cannotStartText,
+  electionTimeouts,
+  groupsText,
+  type HostView,
+  hostsOf,
+  listOf,
+  placementOf,
+} from "../common/host-view.js";
 import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "../lifecycle/descriptor-reserve.js";
 import { failedReplicasOf } from "./failed-replicas.js";
 

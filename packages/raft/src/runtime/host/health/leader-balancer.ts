@@ -2,21 +2,19 @@
  * Implements `balanceLeaders`: a leader returns its group to the best healthy voter by priority and rank (group/leadership/rank.ts).
  * All hosts use the same order, and a group only ever moves up in it, so the transfers stop by themselves.
  */
+
 import { isJoint } from "../../../core/membership/quorum.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
 import { submitTransfer } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import type { ProcessResources } from "../../process/process-resources.js";
-import { type Backoff, BackoffPolicy } from "../backoff.js";
-import type { HostView } from "../host-view.js";
+import { type Backoff, BackoffPolicy } from "../common/backoff.js";
+import type { HostView } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 
-/** A host attracts leaders once it has been up for this many election timeouts, so that a crash loop attracts none. */
-const STABLE_TIMEOUTS = 20;
 /** A backoff starts at that time too, and doubles up to this multiple of it. */
 const MAX_BACKOFF = 128;
-/** The timeout of a transfer, in election timeouts. */
-const TRANSFER_TIMEOUTS = 5;
 const MAX_TRANSFERS = 8;
 const GROUPS_PER_TICK = 100;
 
@@ -39,7 +37,7 @@ export class LeaderBalancer {
     this.#mustMove = mustMove;
     this.#host = host;
     this.#process = hostProcess;
-    this.#stableMicros = STABLE_TIMEOUTS * hostProcess.options.electionTimeoutMs * 1000;
+    this.#stableMicros = TIMEOUTS.stableHost * hostProcess.options.electionTimeoutMs * 1000;
     this.#backoff = new BackoffPolicy(hostProcess, this.#stableMicros, MAX_BACKOFF);
   }
 
@@ -64,7 +62,7 @@ export class LeaderBalancer {
     if (target === undefined || this.#backoff.applies(this.#groupBackoffs.get(group), target)) return;
     this.#groupBackoffs.set(group, this.#backoff.extended(this.#groupBackoffs.get(group), target));
     this.#transfersInProgress += 1;
-    submitTransfer(group, memberName(target), TRANSFER_TIMEOUTS * group.options.electionTimeoutMs, (error) => {
+    submitTransfer(group, memberName(target), TIMEOUTS.leaderTransfer * group.options.electionTimeoutMs, (error) => {
       this.#transfersInProgress -= 1;
       const backoff = this.#hostBackoffs.get(target);
       // Concurrent transfers to one host fail together, and count as one failure.

@@ -5,7 +5,7 @@
 import type { Clock } from "../../ports.js";
 import { OneByOne, perform, type Task } from "../../task.js";
 import { type Timer, Timers } from "../../timers.js";
-import { RETRY_MICROS, type Root } from "../host-view.js";
+import { RETRY_MICROS, type Root } from "../common/host-view.js";
 
 export interface WorkerParts {
   readonly clock: Clock;

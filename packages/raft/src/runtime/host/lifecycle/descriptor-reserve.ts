@@ -9,8 +9,8 @@ import type { Group } from "../../group/group.js";
 import type { Disk } from "../../ports.js";
 import type { FindGroup } from "../../process/data-directory.js";
 import { OneByOne, perform, type Task, together } from "../../task.js";
-import { type HostView, hostsOf, type Root } from "../host-view.js";
-import type { GroupRecord } from "./group-files.js";
+import { type HostView, hostsOf, type Root } from "../common/host-view.js";
+import type { GroupRecord } from "../list/group-record.js";
 
 /** For the log's segments, snapshot files, the local socket and the thread that syncs when Node's thread pool is full. */
 const BASE_RESERVE = 32;

@@ -5,7 +5,7 @@
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Clock } from "../../ports.js";
 import { type Timer, Timers } from "../../timers.js";
-import { cannotStartText, RETRY_MICROS, type Root } from "../host-view.js";
+import { cannotStartText, RETRY_MICROS, type Root } from "../common/host-view.js";
 import { type DescriptorReserve, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
 import { type GroupPhases, hasNode, type Start } from "./group-phases.js";
 import type { LocalGroups } from "./local-groups.js";

@@ -21,15 +21,15 @@ import type { Exchange, Respond } from "../../process/exchange.js";
 import { perform, type Task } from "../../task.js";
 import type { ResponseTo } from "../../wire/host-notes.js";
 import type { Tombstone } from "../../wire/notes.js";
-import { electionTimeouts, hostsOf, listOf, ownIdOf, type Root } from "../host-view.js";
-import { reportOf, reportOfTombstone } from "../locating/group-reports.js";
+import { reportOf, reportOfTombstone } from "../common/group-reports.js";
+import { electionTimeouts, hostsOf, listOf, ownIdOf, type Root } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
+import type { GroupRecord } from "../list/group-record.js";
 import { type EraserParts, eraseGroups } from "./group-eraser.js";
-import type { GroupRecord } from "./group-files.js";
 import type { GroupPhases } from "./group-phases.js";
 import type { GroupStarter } from "./group-starter.js";
 import type { Reopenings } from "./reopenings.js";
 
-const ROUND_TIMEOUTS = 2;
 /** Each request can wake an idle group. */
 const MAX_PER_ROUND = 256;
 const MAX_BATCH = 64;
@@ -81,11 +81,11 @@ export class Exclusions<Machine extends StateMachine> {
 
   /** Called once per heartbeat interval. */
   tick(): void {
-    const { root, clock, isStopped } = this.#parts;
-    if (this.#isErasing || isStopped()) return;
+    const { root, clock, local } = this.#parts;
+    if (this.#isErasing || local.isStopped) return;
     if (this.#due.size > 0) return this.#startBatch();
     if (clock.now() < this.#nextRoundAt || root.running === null) return;
-    this.#nextRoundAt = clock.now() + electionTimeouts(root, ROUND_TIMEOUTS);
+    this.#nextRoundAt = clock.now() + electionTimeouts(root, TIMEOUTS.exclusionRound);
     const groups = this.#silentGroups();
     if (groups.length === 0) this.#candidates.clear();
     else this.#ask(groups, this.#parts.exchange.newRequestId());
@@ -145,7 +145,7 @@ export class Exclusions<Machine extends StateMachine> {
   }
 
   #startBatch(): void {
-    const { root, starter, isStopped } = this.#parts;
+    const { root, starter, local } = this.#parts;
     const list = listOf(root);
     const groups = [...this.#due].slice(0, MAX_BATCH);
     for (const group of groups) this.#due.delete(group);
@@ -153,7 +153,7 @@ export class Exclusions<Machine extends StateMachine> {
     this.#isErasing = true;
     const ended = (error: Error | null): void => {
       this.#isErasing = false;
-      if (error !== null && !isStopped()) for (const record of records) this.#failed(record, error);
+      if (error !== null && !local.isStopped) for (const record of records) this.#failed(record, error);
     };
     starter.runBatch(records, () => this.#eraseBatch(records), ended);
   }
@@ -171,10 +171,10 @@ export class Exclusions<Machine extends StateMachine> {
 
   /** Closes the group for good. If a leader adds this host again from now on, the start of the group finishes the deletion first. */
   *#accept({ group }: GroupRecord): Task<void> {
-    const { phases, local, reopenings, directory, isStopped } = this.#parts;
+    const { phases, local, reopenings, hostProcess } = this.#parts;
     const candidate = this.#candidates.get(group);
     const tombstone = candidate?.tombstone ?? null;
-    if (candidate === undefined || tombstone === null || isStopped() || !this.#isSilent(group)) return;
+    if (candidate === undefined || tombstone === null || local.isStopped || !this.#isSilent(group)) return;
     candidate.tombstone = null;
     const hosted = local.get(group);
     const own = phases.closedReportOf(group) ?? (hosted === undefined ? null : reportOf(hosted.node));
@@ -186,7 +186,7 @@ export class Exclusions<Machine extends StateMachine> {
     if (hosted === undefined) return;
     local.forget(hosted);
     yield* perform((done) => hosted.node.close(() => done(null)));
-    directory()?.closeGroup(group, nextRequestIdOf(hosted.node));
+    hostProcess.directory?.closeGroup(group, nextRequestIdOf(hosted.node));
   }
 
   #failed({ group, name }: GroupRecord, { message }: Error): void {

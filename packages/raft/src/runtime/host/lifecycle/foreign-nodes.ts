@@ -8,7 +8,7 @@
 import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
 import { groupRemoved } from "../../group/outcomes.js";
-import type { GroupRecord } from "./group-files.js";
+import type { GroupRecord } from "../list/group-record.js";
 
 /** `WeakRef` depends on the garbage collector, so the platform supplies it. Simulated hosts hold their nodes for good. */
 export type HoldWeakly = <T extends object>(target: T) => { deref(): T | undefined };

@@ -11,6 +11,7 @@
  * 4. After closing a group, the host records that in the group's file, with the last known voters, so that it stays closed across
  *    a restart. A crash before that write is harmless: startup opens the group, and rule 1 closes it again.
  */
+
 import { invariant } from "../../../core/invariants.js";
 import type { Micros } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
@@ -19,9 +20,10 @@ import { canUnload } from "../../group/unloading.js";
 import type { Ports } from "../../ports.js";
 import type { ProcessResources } from "../../process/process-resources.js";
 import { call, type Task } from "../../task.js";
-import type { GroupCensus } from "../health/group-census.js";
-import { electionTimeouts, groupsText, type Root } from "../host-view.js";
-import { reportOf } from "../locating/group-reports.js";
+import type { GroupCensus } from "../common/group-census.js";
+import { reportOf } from "../common/group-reports.js";
+import { electionTimeouts, groupsText, type Root } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import { nextTurn } from "./batch-worker.js";
 import { type GroupFile, writeClosedFiles } from "./group-files.js";
 import type { GroupPhases } from "./group-phases.js";
@@ -29,10 +31,6 @@ import type { GroupStarter } from "./group-starter.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import type { Reopenings } from "./reopenings.js";
 
-/** Long enough for a leader to repeat its notice of the removal, and for a new leader to resume a move that adds this host. */
-const SILENT_TIMEOUTS = 10;
-/** A replica that was told of its removal expects no further message, and a full host needs its space. */
-const DISMISSED_TIMEOUTS = 3;
 const MAX_BATCH = 64;
 
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
@@ -97,7 +95,9 @@ export class GroupCloser<Machine extends StateMachine> {
     const { root, clock, phases, local, reopenings } = this.#parts;
     const since = Math.max(this.#silentSince.get(node) ?? clock.now(), heardAt(node));
     const hasJustLeft = node.running?.raft.isDismissed === true && !reopenings.wasReopened(node.number);
-    const timeouts = hasJustLeft ? DISMISSED_TIMEOUTS : SILENT_TIMEOUTS * reopenings.silenceFactorOf(node.number);
+    const timeouts = hasJustLeft
+      ? TIMEOUTS.closeWhenDismissed
+      : TIMEOUTS.closeWhenSilent * reopenings.silenceFactorOf(node.number);
     if (clock.now() - since < electionTimeouts(root, timeouts)) return false;
     const hosted = local.get(node.number);
     const isOpen = hosted?.node === node && hosted.state === "open" && phases.of(node.number).is === "open";

@@ -10,23 +10,24 @@
  * Every step can be repeated. The deletion is repeated after a crash or a failure, and once more before the group is reopened, because
  * startup does not check such a group, and damage to the shared log may have brought back a part of it.
  */
+
 import { invariant } from "../../../core/invariants.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { ifThere, listFolder } from "../../log/read.js";
 import { remove } from "../../log/replace-file.js";
 import type { Disk, Ports } from "../../ports.js";
-import type { Directory } from "../../process/data-directory.js";
 import { snapshotFolderOf } from "../../process/group-folders.js";
+import type { ProcessResources } from "../../process/process-resources.js";
 import { asError, perform, type Task } from "../../task.js";
-import { reportOfTombstone } from "../locating/group-reports.js";
+import { reportOfTombstone } from "../common/group-reports.js";
+import type { GroupRecord } from "../list/group-record.js";
 import { nextTurn } from "./batch-worker.js";
-import { type GroupRecord, isEmptied, type StoredTombstone, writeClosedFiles } from "./group-files.js";
+import { isEmptied, type StoredTombstone, writeClosedFiles } from "./group-files.js";
 import type { LocalGroups } from "./local-groups.js";
 
 export interface EraserParts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
   readonly local: LocalGroups<Machine>;
-  readonly directory: () => Directory | null;
-  readonly isStopped: () => boolean;
+  readonly hostProcess: Pick<ProcessResources, "directory">;
 }
 
 /**
@@ -38,7 +39,7 @@ export function* eraseGroups<Machine extends StateMachine>(
   records: readonly GroupRecord[],
   next: "staysClosed" | "starts",
 ): Task<ReadonlyMap<number, Error>> {
-  const { clock, disk, local, directory, isStopped } = parts;
+  const { clock, disk, local, hostProcess } = parts;
   const emptied = records.filter(({ group }) => isEmptied(local.tombstones.get(group)));
   const failures = new Map<number, Error>();
   if (emptied.length === 0) return failures;
@@ -46,7 +47,7 @@ export function* eraseGroups<Machine extends StateMachine>(
   for (const record of emptied) {
     // A state machine can be slow, so each group has its own turn.
     yield* nextTurn(clock);
-    if (isStopped()) throw new Error("the process was closed");
+    if (local.isStopped) throw new Error("the process was closed");
     invariant(local.get(record.group) === undefined, "only a closed group is deleted", `group ${record.group}`);
     try {
       yield* deleteSnapshots(disk, record.group);
@@ -56,7 +57,7 @@ export function* eraseGroups<Machine extends StateMachine>(
     }
   }
   const groups = emptied.map(({ group }) => group);
-  yield* directory()?.eraseLogs(groups, next === "staysClosed", isStopped) ?? [];
+  yield* hostProcess.directory?.eraseLogs(groups, next === "staysClosed", () => local.isStopped) ?? [];
   const erased = emptied.filter(({ group }) => !failures.has(group));
   yield* recordDataAs("deleted", parts, erased);
   return failures;
@@ -65,10 +66,10 @@ export function* eraseGroups<Machine extends StateMachine>(
 /** Writes the files of the groups whose data is `obsolete`, and then records `data` in memory. */
 function* recordDataAs<Machine extends StateMachine>(
   data: StoredTombstone["data"],
-  { disk, local, isStopped }: EraserParts<Machine>,
+  { disk, local }: EraserParts<Machine>,
   records: readonly GroupRecord[],
 ): Task<void> {
-  if (isStopped()) throw new Error("the process was closed");
+  if (local.isStopped) throw new Error("the process was closed");
   const files = records.flatMap((record) => {
     const known = local.tombstones.get(record.group);
     if (known?.data !== "obsolete") return [];

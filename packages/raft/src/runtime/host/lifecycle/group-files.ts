@@ -11,11 +11,8 @@
  * of a group first rewrites its file without a report, so a group that may have run again is never taken for closed.
  */
 
-import { ByteReader, type ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
-import type { Configuration } from "../../../core/membership/configuration.js";
-import { decodeConfiguration, encodeConfiguration } from "../../../core/membership/configuration-codec.js";
+import { ByteReader, decoding } from "../../../core/bytes.js";
 import type { Index } from "../../../core/types.js";
-import { MAX_GROUP_NAME_BYTES } from "../../api/options.js";
 import { crc32c } from "../../crc32c.js";
 import { encodeChecked, PREFIX_BYTES } from "../../log/checked-fields.js";
 import { GROUP } from "../../log/group-log.js";
@@ -30,40 +27,8 @@ import type { GroupReport } from "../../wire/host-notes.js";
 import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
 import type { Tombstone } from "../../wire/notes.js";
 import { TOMBSTONE } from "../../wire/notes.js";
-
-export interface GroupName {
-  /** A unique name of 1 to 255 bytes. */
-  readonly name: string;
-  /** Present only for an object, whose name starts with it and a slash (../objects/names.ts). */
-  readonly kind?: string | undefined;
-}
-
-export interface GroupRecord extends GroupName {
-  /** The number of the group, which is never reused. */
-  readonly group: number;
-  /** The group's initial configuration. */
-  readonly founding: Configuration;
-}
-
-/**
- * Encodes a group record, as used in files, commands and snapshots of the group list: name text, configuration blob. The record of an
- * object starts with an empty text, which no group has as its name.
- */
-export function writeGroup(writer: ByteWriter, { name, kind, founding }: Omit<GroupRecord, "group">): void {
-  if (kind !== undefined) writer.text("");
-  writer.text(name);
-  writer.blob(encodeConfiguration(founding));
-}
-
-export function readGroup(reader: ByteReader, group: number, decode = decodeConfiguration): GroupRecord {
-  const first = reader.text(MAX_GROUP_NAME_BYTES);
-  const name = first === "" ? reader.text(MAX_GROUP_NAME_BYTES) : first;
-  const founding = decode(reader.blob());
-  if (founding === null) throw new DecodeError(`lists no members for group ${name}`);
-  if (first !== "") return { group, name, founding };
-  if (name.indexOf("/") < 1) throw new DecodeError(`has no kind in the name of the object ${name}`);
-  return { group, name, founding, kind: name.slice(0, name.indexOf("/")) };
-}
+import type { GroupRecord } from "../list/group-record.js";
+import { readGroup, writeGroup } from "../list/group-record.js";
 
 const MAGIC = 0x50555247;
 const FORMAT = 1;
@@ -104,7 +69,7 @@ export const fenceFileOf = (through: Index): string => `${GROUPS_FOLDER}/${throu
 export interface GroupFiles {
   readonly files: readonly GroupFile[];
   /** The indexes in the names of the removal fences. A crash can leave several. */
-  readonly markers: readonly Index[];
+  readonly fences: readonly Index[];
   /** The groups that have a folder or an unfinished file, whether or not they have a record. */
   readonly folders: readonly number[];
 }
@@ -112,14 +77,14 @@ export interface GroupFiles {
 /** Throws if a file is corrupt, because only that file identifies the owner of the group's votes in the log. */
 export function* readGroupFiles(disk: Disk): Task<GroupFiles> {
   const names = yield* listFolder(disk, GROUPS_FOLDER);
-  if (names.length === 0) return { files: [], markers: [], folders: [] };
+  if (names.length === 0) return { files: [], fences: [], folders: [] };
   // A killed process may have left these names only in the cache, and groups are about to write beneath them.
   yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
   const numbersIn = (pattern: RegExp): number[] =>
     names.filter((name) => pattern.test(name)).map((name) => Number.parseInt(name, 16));
   return {
     files: yield* together(groupsIn(names).map((group) => () => readGroupFile(disk, group))),
-    markers: numbersIn(/^[0-9a-f]{16}\.removed$/),
+    fences: numbersIn(/^[0-9a-f]{16}\.removed$/),
     folders: numbersIn(/^[0-9a-f]{8}(\.group\.tmp)?$/).filter((group) => group !== GROUP),
   };
 }

@@ -16,7 +16,7 @@
  */
 import { invariant } from "../../../core/invariants.js";
 import type { GroupReport } from "../../wire/host-notes.js";
-import type { GroupRecord } from "./group-files.js";
+import type { GroupRecord } from "../list/group-record.js";
 
 /** What the directory may hold of a group. `leftovers` are a folder or entries in the log, without the group's file. */
 export type OnDisk = "nothing" | "leftovers" | "file";

@@ -19,7 +19,7 @@ import type { Disk } from "../../ports.js";
 import type { ProcessResources } from "../../process/process-resources.js";
 import { OneByOne, perform, type Task } from "../../task.js";
 import { type Timer, Timers } from "../../timers.js";
-import { groupsText } from "../host-view.js";
+import { groupsText } from "../common/host-view.js";
 import { BatchWorker, nextTurn, type WorkerParts } from "./batch-worker.js";
 import type { GroupStarter } from "./group-starter.js";
 import type { GroupStopper } from "./group-stopper.js";

@@ -1,5 +1,5 @@
 /**
- * Keeps the groups that are being removed stopped, also across restarts. ../list/removals.ts sends the reports, each of which
+ * Keeps the groups that are being removed stopped, also across restarts. ../groups/removals.ts sends the reports, each of which
  * promises that this host never runs the group again.
  *
  * One file has the reports on all such groups, so a batch of any size needs two syncs. A report leaves the file only once the
@@ -19,10 +19,10 @@ import { remove, replaceFile } from "../../log/replace-file.js";
 import type { Disk } from "../../ports.js";
 import { GROUPS_FOLDER } from "../../process/group-folders.js";
 import { perform, type Task } from "../../task.js";
-import type { StopReport } from "../../wire/notes.js";
-import { stopReport } from "../../wire/payload.js";
+import type { StopReport } from "../../wire/host-notes.js";
+import { stopReport } from "../../wire/host-notes.js";
+import { reportOf } from "../common/group-reports.js";
 import type { GroupList } from "../list/group-list.js";
-import { reportOf } from "../locating/group-reports.js";
 import { BatchWorker, type WorkerParts } from "./batch-worker.js";
 import { isStarting, onDiskIn, type Phase, reportIn } from "./group-phases.js";
 import type { RemovalFence } from "./removal-fence.js";

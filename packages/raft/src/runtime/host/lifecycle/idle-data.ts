@@ -1,7 +1,7 @@
 /** Finds the groups whose data on this host no running replica keeps up to date, so that a purge cannot replace it by a snapshot. */
 import type { StateMachine } from "../../api/state-machine.js";
 import type { IdleData } from "../../process/many-groups.js";
-import { listOf, type Root } from "../host-view.js";
+import { listOf, type Root } from "../common/host-view.js";
 import { type GroupPhases, isClosed, onDiskIn } from "./group-phases.js";
 import type { LocalGroups } from "./local-groups.js";
 

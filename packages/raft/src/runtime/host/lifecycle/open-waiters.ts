@@ -5,7 +5,7 @@ import type { StateMachine } from "../../api/state-machine.js";
 import type { GiveUp } from "../../group/outcomes.js";
 import type { AbortableCall, Interruption } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
-import { isRemoved, type Root } from "../host-view.js";
+import { isRemoved, type Root } from "../common/host-view.js";
 import type { HostedGroup } from "./local-groups.js";
 
 /** Why a group did not open. It becomes a RaftError with the `outcome` of each caller. */

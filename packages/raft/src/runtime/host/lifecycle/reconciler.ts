@@ -20,13 +20,14 @@ import type { IdleData } from "../../process/many-groups.js";
 import type { ProcessResources } from "../../process/process-resources.js";
 import { runTask, type Task } from "../../task.js";
 import type { Summoner } from "../../wire/messages.js";
-import type { GroupCensus } from "../health/group-census.js";
-import { listOf, type Root } from "../host-view.js";
+import type { GroupCensus } from "../common/group-census.js";
+import { listOf, type Root } from "../common/host-view.js";
 import type { GroupList } from "../list/group-list.js";
+import type { GroupRecord } from "../list/group-record.js";
 import type { DescriptorReserve } from "./descriptor-reserve.js";
 import { Exclusions } from "./exclusions.js";
 import { GroupCloser } from "./group-closer.js";
-import { type GroupRecord, isEmptied, readGroupFiles } from "./group-files.js";
+import { isEmptied, readGroupFiles } from "./group-files.js";
 import { ABSENT, type GroupPhases, hasNode, isClosed, isStarting, OPEN, onDiskIn, type Phase, reportIn } from "./group-phases.js";
 import { GroupRemover } from "./group-remover.js";
 import { GroupStarter } from "./group-starter.js";
@@ -47,7 +48,7 @@ interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "dis
   readonly phases: GroupPhases;
   readonly reserve: DescriptorReserve;
   readonly fence: RemovalFence;
-  readonly hostProcess: Pick<ProcessResources, "directory">;
+  readonly hostProcess: Pick<ProcessResources, "directory" | "exchange">;
   /** Every removal up to this index of the group list is now durable. */
   readonly onRemoved: (through: Index) => void;
   /** Returns once no restore writes the files of these groups. */
@@ -57,7 +58,7 @@ interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "dis
 }
 
 export class Reconciler<Machine extends StateMachine> {
-  readonly exclusions: Exclusions<Machine>;
+  readonly #exclusions: Exclusions<Machine>;
   readonly #parts: Parts<Machine>;
   readonly #phases: GroupPhases;
   readonly #starter: GroupStarter<Machine>;
@@ -75,7 +76,7 @@ export class Reconciler<Machine extends StateMachine> {
   constructor(parts: Parts<Machine>) {
     const { clock, disk, root, hostProcess, census, local, phases, reserve, fence, endFills, onRemoved, onStopped } = parts;
     const reopenings = this.#reopenings;
-    const eraser = { clock, disk, local, directory: () => hostProcess.directory, isStopped: () => local.isStopped };
+    const eraser = { clock, disk, local, hostProcess };
     const stopper = new GroupStopper({ clock, disk, root, local, fence, onStopped });
     const starter = new GroupStarter({
       clock,
@@ -90,7 +91,7 @@ export class Reconciler<Machine extends StateMachine> {
       eraser,
       // These two parts need the starter, so they do not exist yet.
       freeName: (name) => this.#remover.freeName(name),
-      onResuming: (group) => this.exclusions.resuming(group),
+      onResuming: (group) => this.#exclusions.resuming(group),
     });
     this.#parts = parts;
     this.#phases = phases;
@@ -98,7 +99,7 @@ export class Reconciler<Machine extends StateMachine> {
     this.#starter = starter;
     this.#remover = new GroupRemover({ clock, disk, root, hostProcess, local, fence, starter, stopper, endFills, onRemoved });
     this.#closer = new GroupCloser({ clock, disk, root, hostProcess, census, local, phases, reopenings, starter });
-    this.exclusions = new Exclusions({ ...eraser, root, phases, reopenings, starter });
+    this.#exclusions = new Exclusions({ ...eraser, root, exchange: hostProcess.exchange, phases, reopenings, starter });
   }
 
   get stops(): DurableStops {
@@ -109,7 +110,7 @@ export class Reconciler<Machine extends StateMachine> {
   *findGroups(find: FindGroup): Task<ClosedGroups> {
     const { disk, local, fence, reserve } = this.#parts;
     const found = yield* readGroupFiles(disk);
-    fence.load(found.markers);
+    fence.load(found.fences);
     for (const group of yield* this.#stopper.load()) this.#remover.hold(group, { node: null, mayHaveFile: true });
     const files = found.files.filter(({ record }) => !this.#stopper.has(record.group));
     const closed = new Map<number, () => Task<void>>();
@@ -212,7 +213,7 @@ export class Reconciler<Machine extends StateMachine> {
     this.review();
     if (this.#stoppedLater.size > 0 && this.#reviewed !== null) this.#reconcile([...this.#stoppedLater], this.#reviewed.list);
     this.#closer.tick();
-    this.exclusions.tick();
+    this.#exclusions.tick();
   }
 
   /** Moves a group to the phase that the list calls for. After `remove`, the caller must dispose of its node and files. */
@@ -241,7 +242,7 @@ export class Reconciler<Machine extends StateMachine> {
   /** Why the data of a group cannot be deleted, or the group cannot be started or reopened. */
   failureOf(group: number): string | null {
     const isDeleting = this.#parts.local.tombstones.get(group)?.data === "obsolete";
-    return isDeleting ? this.exclusions.failureOf(group) : (this.#phases.failureOf(group) ?? this.#reopenings.failureOf(group));
+    return isDeleting ? this.#exclusions.failureOf(group) : (this.#phases.failureOf(group) ?? this.#reopenings.failureOf(group));
   }
 
   /** The groups whose last attempt to start has failed. */

@@ -1,7 +1,7 @@
 /** Limits how often a closed group is reopened needlessly. It keeps a few numbers per group, until the group is removed. */
 import type { Micros } from "../../../core/types.js";
 import type { Summoner } from "../../wire/messages.js";
-import { RETRY_MICROS } from "../host-view.js";
+import { RETRY_MICROS } from "../common/host-view.js";
 
 const MAX_FACTOR = 64;
 

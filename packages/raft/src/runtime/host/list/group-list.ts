@@ -3,10 +3,10 @@
  * its initial members, so they all start with the same configuration. A group's number is the log index of that command, and is
  * therefore unique.
  *
- * The list also holds the inputs of the placement function (placement/placement.ts). One command replaces them all, but only if they
+ * The list also holds the inputs of the placement function (placement.ts). One command replaces them all, but only if they
  * are still at the revision that its proposer saw, so whatever the proposer has checked still holds.
  *
- * A group that is being removed (removals.ts) is no longer listed: only its name stays taken, until the group is *freed*. Nor is a
+ * A group that is being removed (../groups/removals.ts) is no longer listed: only its name stays taken, until the group is *freed*. Nor is a
  * group that is being restored listed yet (reservations.ts, which has the commands 11 to 16).
  *
  * Commands: kind u8 (1 create, 2 remove at once, 4 begin to remove), and the name as text, or for create a record (`writeGroup`); kind u8
@@ -26,8 +26,8 @@ import { MAX_GROUP_NAME_BYTES } from "../../api/options.js";
 import type { CommittedEntry, StateMachine } from "../../api/state-machine.js";
 import { flag, listOf, oneOf, optional, struct, text, u8, u64 } from "../../wire/fields.js";
 import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
-import { type GroupRecord, readGroup, writeGroup } from "../lifecycle/group-files.js";
-import { type PlacedHost, type Placement, STAGES } from "../placement/placement.js";
+import { type GroupRecord, readGroup, writeGroup } from "./group-record.js";
+import { type PlacedHost, type Placement, STAGES } from "./placement.js";
 import { Reservations } from "./reservations.js";
 import { isStandInOf } from "./stand-in.js";
 
@@ -298,16 +298,30 @@ export class GroupList implements StateMachine {
   #execute(index: Index, data: Uint8Array): Uint8Array {
     const reader = new ByteReader(data);
     const kind = reader.u8();
-    if (kind === PLACE) return this.#place(index, reader);
-    if (kind === REMOVE || kind === BEGIN_REMOVAL) return this.#remove(index, kind, reader);
-    if (kind === FREE) return this.#free(index, reader);
-    if (kind === MARK) this.marks.set(index, removalMark.read(reader));
-    if (kind === MARK) this.reservations.hostsMarked();
-    if (kind === UNMARK) this.marks.delete(reader.u64());
-    if (kind === MARK || kind === UNMARK) return encodeOutcome("recorded", 0);
+    switch (kind) {
+      case CREATE:
+        return this.#create(index, reader);
+      case PLACE:
+        return this.#place(index, reader);
+      case REMOVE:
+      case BEGIN_REMOVAL:
+        return this.#remove(index, kind, reader);
+      case FREE:
+        return this.#free(index, reader);
+      case MARK:
+        this.marks.set(index, removalMark.read(reader));
+        this.reservations.hostsMarked();
+        return encodeOutcome("recorded", 0);
+      case UNMARK:
+        this.marks.delete(reader.u64());
+        return encodeOutcome("recorded", 0);
+    }
     const reserved = this.reservations.execute(kind, index, reader);
-    if (reserved !== null) return encodeOutcome(...reserved);
-    if (kind !== CREATE) throw new DecodeError("has an unknown type");
+    if (reserved === null) throw new DecodeError("has an unknown type");
+    return encodeOutcome(...reserved);
+  }
+
+  #create(index: Index, reader: ByteReader): Uint8Array {
     const created = readGroup(reader, index, this.#decode);
     reader.end();
     const known = this.#byName.get(created.name);

@@ -16,8 +16,8 @@ import { type ByteReader, ByteWriter, DecodeError } from "../../../core/bytes.js
 import type { Index, MemberId } from "../../../core/types.js";
 import { flag, optional, struct, text, u32 } from "../../wire/fields.js";
 import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
-import { type GroupRecord, readGroup, writeGroup } from "../lifecycle/group-files.js";
 import type { ListOutcome } from "./group-list.js";
+import { type GroupRecord, readGroup, writeGroup } from "./group-record.js";
 
 const OPEN = 11;
 const FINISH = 12;

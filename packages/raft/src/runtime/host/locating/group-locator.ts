@@ -3,14 +3,15 @@
  * a recent one (survey-cache.ts), or else the next one (lookup-queue.ts). It is judged after each response (location.ts), and the
  * verdict either settles it, or lets it wait.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { Group } from "../../group/group.js";
 import { notExecuted, type Settle } from "../../group/outcomes.js";
 import { memberName } from "../../member-id.js";
 import { Timers } from "../../timers.js";
 import type { GroupReport } from "../../wire/host-notes.js";
-import { type HostView, hostsOf, ownIdOf } from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
-import { laterOf, reportOf } from "./group-reports.js";
+import { laterOf, reportOf } from "../common/group-reports.js";
+import { type HostView, hostsOf, ownIdOf } from "../common/host-view.js";
+import type { GroupRecord } from "../list/group-record.js";
 import type { GroupSurveys, Scope } from "./group-surveys.js";
 import { type GroupLocation, judgeLocation, type Verdict } from "./location.js";
 import { LookupQueue } from "./lookup-queue.js";
@@ -100,9 +101,9 @@ export class GroupLocator {
         this.#review(survey, awaiting);
       },
       onEnd: () => {
-        // No verdict on a survey that has ended is `wait`, so this review leaves no lookup behind.
         survey.hasEnded = true;
         this.#review(survey, awaiting);
+        invariant(awaiting.size === 0, "no lookup waits for a survey that has ended", "");
         this.#awaiting.delete(survey);
         onEnd?.(survey);
       },

@@ -10,8 +10,9 @@ import { startCall } from "../../process/abortable-call.js";
 import type { Exchange, Question, Respond, Rounds } from "../../process/exchange.js";
 import type { GroupReport, ResponseTo } from "../../wire/host-notes.js";
 import { MAX_REPORTS } from "../../wire/host-notes.js";
-import { chunksOf, electionTimeouts, type HostView, hostsOf, listOf, started } from "../host-view.js";
-import { reportOf, reportOfLeader, reportOfUnstarted } from "./group-reports.js";
+import { reportOf, reportOfLeader, reportOfUnstarted } from "../common/group-reports.js";
+import { chunksOf, electionTimeouts, type HostView, hostsOf, listOf, started } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 
 /** The reports of each host that is known to be running. */
 export type Survey = ReadonlyMap<MemberId, readonly GroupReport[]>;
@@ -38,7 +39,7 @@ interface Subject extends HostView {
 export class GroupSurveys {
   readonly #host: Subject;
   readonly #exchange: Exchange;
-  /** The number of replicas that each other host last reported. ../list/capacity.ts adds the groups that it has created since. */
+  /** The number of replicas that each other host last reported. ../placement/capacity.ts adds the groups that it has created since. */
   readonly replicaCounts = new Map<MemberId, number>();
 
   constructor(host: Subject, exchange: Exchange) {
@@ -72,8 +73,7 @@ export class GroupSurveys {
       },
       isComplete: () => hosts.every((id) => complete.has(id)),
     };
-    // After this time, a silent host counts as down for its groups too.
-    const expiresAt = root.clock.now() + electionTimeouts(root, 1);
+    const expiresAt = root.clock.now() + electionTimeouts(root, TIMEOUTS.survey);
     startCall(
       root,
       { expiresAt },

@@ -7,9 +7,9 @@ import { deadline } from "../../group/requests.js";
 import type { AbortableCall, Interruption } from "../../process/abortable-call.js";
 import { attempt, CAUSE_OF, startCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
-import { listOf, type Root, readList } from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
+import { listOf, type Root, readList } from "../common/host-view.js";
 import type { LocalGroups } from "../lifecycle/local-groups.js";
+import type { GroupRecord } from "../list/group-record.js";
 import type { GroupLocator } from "./group-locator.js";
 import type { GroupLocation } from "./location.js";
 
@@ -35,7 +35,7 @@ export function locateByName<Machine extends StateMachine>(
   const explain = (cause: Interruption): RaftError =>
     notExecuted(
       cause,
-      `${CAUSE_OF[cause]} before the group was located. ${root.blocker ?? root.hostProcess.cpu.warning ?? WHO_IS_UP}`,
+      `${CAUSE_OF[cause]} before the group was located. ${root.obstacle ?? root.hostProcess.cpu.warning ?? WHO_IS_UP}`,
     );
   return startCall(
     root,

@@ -7,8 +7,8 @@
 import type { MemberId } from "../../../core/types.js";
 import { memberName } from "../../member-id.js";
 import type { GroupReport } from "../../wire/host-notes.js";
+import { isQuorumOf } from "../common/group-reports.js";
 import { hasStandIn } from "../list/stand-in.js";
-import { isQuorumOf } from "./group-reports.js";
 
 /** Where a group runs. It is a hint, because the group can move at any time. */
 export interface GroupLocation {

@@ -2,8 +2,8 @@
 import type { Micros } from "../../../core/types.js";
 import { type Timer, Timers } from "../../timers.js";
 import { MAX_QUERIED } from "../../wire/host-notes.js";
-import { listOf, type Root } from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
+import { listOf, type Root } from "../common/host-view.js";
+import type { GroupRecord } from "../list/group-record.js";
 import type { Scope } from "./group-surveys.js";
 
 const PAUSE_MICROS = 10_000;

@@ -2,14 +2,13 @@
  * What this host has learned from the surveys of group-locator.ts: the latest report on each group, and which survey last asked for
  * it. The report says where the group runs, and the survey says how far that can be trusted.
  */
+
 import type { MemberId, Micros } from "../../../core/types.js";
 import type { GroupReport } from "../../wire/host-notes.js";
-import { electionTimeouts, listOf, type Root } from "../host-view.js";
-import { laterOf } from "./group-reports.js";
+import { laterOf } from "../common/group-reports.js";
+import { electionTimeouts, listOf, type Root } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import type { Scope } from "./group-surveys.js";
-
-/** A survey answers lookups for this many election timeouts. */
-const MAX_AGE_TIMEOUTS = 30;
 
 /** Which hosts have responded to one survey. */
 export class SurveyProgress {
@@ -96,6 +95,6 @@ export class SurveyCache {
   }
 
   #isRecent(time: Micros): boolean {
-    return this.#root.clock.now() - time < electionTimeouts(this.#root, MAX_AGE_TIMEOUTS);
+    return this.#root.clock.now() - time < electionTimeouts(this.#root, TIMEOUTS.surveyAge);
   }
 }

@@ -17,11 +17,11 @@ import { contextsOf } from "../../ports.js";
 import type { AbortableCall } from "../../process/abortable-call.js";
 import { attempt, startCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
-import { listOf, type Root, requestList, started } from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
-import type { GroupCalls } from "../list/group-calls.js";
-import { awaitRestore } from "../list/restore-waits.js";
-import { nameOfObject, noSuchObject, type ObjectName } from "./names.js";
+import { listOf, type Root, requestList, started } from "../common/host-view.js";
+import { awaitRestore } from "../common/restore-waits.js";
+import type { GroupCalls } from "../groups/group-calls.js";
+import type { GroupRecord } from "../list/group-record.js";
+import { nameOfObject, noSuchObject, type ObjectName } from "../list/object-names.js";
 import { tryCommand } from "./trial.js";
 
 /** The object's group, or else the result of a command that has thrown on the initial state. */

@@ -2,7 +2,7 @@
 import { type Executor, executorOf, PLAIN_SLOT } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { sliceLimitOf } from "../../group/shared/time-slices.js";
-import type { Root } from "../host-view.js";
+import type { Root } from "../common/host-view.js";
 
 /** Returns the command's result. `machine` must be new, and is of no further use. */
 export function tryCommand({ options, hostProcess, running }: Root, machine: StateMachine, command: Uint8Array): Uint8Array {

@@ -7,7 +7,7 @@ import type { MemberId, Micros } from "../../../core/types.js";
 import type { Exchange } from "../../process/exchange.js";
 import type { PlacementNote } from "../../wire/host-notes.js";
 import { encodeNote } from "../../wire/payload.js";
-import { electionTimeouts, hostsOf, ownIdOf, type Root } from "../host-view.js";
+import { electionTimeouts, hostsOf, ownIdOf, type Root } from "../common/host-view.js";
 
 export class Announcements {
   readonly #root: Root;

@@ -19,8 +19,8 @@ import { joint } from "../../../core/membership/membership-change.js";
 import { hasQuorum, isJoint } from "../../../core/membership/quorum.js";
 import type { MemberId } from "../../../core/types.js";
 import { memberName } from "../../member-id.js";
-import { hostsText } from "../host-view.js";
-import { hostIn, nextInRank, type PlacedHost, type Placement, rankedHosts, takesGroups, votersOf } from "./placement.js";
+import { hostsText } from "../common/host-view.js";
+import { hostIn, nextInRank, type PlacedHost, type Placement, rankedHosts, takesGroups, votersOf } from "../list/placement.js";
 
 export interface GroupView {
   readonly name: string;

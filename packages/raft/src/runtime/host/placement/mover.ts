@@ -5,17 +5,20 @@
  * A move that makes no progress is cancelled, and its target is backed off: briefly for all groups, and for longer for that group, so
  * that one group's problem does not hold up the others.
  */
+
 import type { Configuration } from "../../../core/membership/configuration.js";
 import type { MembershipChange } from "../../../core/membership/membership-change.js";
 import { isCaughtUp } from "../../../core/replication/progress.js";
 import type { Index, MemberId, Micros } from "../../../core/types.js";
+import type { RaftError } from "../../api/errors.js";
 import type { Group } from "../../group/group.js";
 import { memberName } from "../../member-id.js";
 import type { ProcessResources } from "../../process/process-resources.js";
-import { type Backoff, BackoffPolicy } from "../backoff.js";
-import { adviceOnMark, isBeingRemoved, type MarkGuard } from "../departures/marks.js";
-import { electionTimeouts, type HostView, hostsText, isHostDown, placementOf, revisionOf } from "../host-view.js";
-import { type Capacity, MAX_REPLICAS } from "../list/capacity.js";
+import { type Backoff, BackoffPolicy } from "../common/backoff.js";
+import { electionTimeouts, type HostView, hostsText, isHostDown, placementOf, revisionOf } from "../common/host-view.js";
+import { adviceOnMark, isBeingRemoved } from "../common/marked-hosts.js";
+import { TIMEOUTS } from "../common/timeouts.js";
+import { type Capacity, MAX_REPLICAS } from "./capacity.js";
 import { isSettled, type LeaderView, mayComplete, nextStep, type Step } from "./move-rules.js";
 import { isStuckSince, type Unmoved } from "./status.js";
 
@@ -23,8 +26,6 @@ const MAX_MOVES = 8;
 const REVIEWS_PER_TICK = 100;
 /** After a change of the placement, each leader is compared with its computed voters, which is cheaper than a review. */
 const COMPARISONS_PER_TICK = 500;
-/** A move may stall for this many election timeouts. Each failure of a group doubles that, in case its snapshot is slow to load. */
-const STALL_TIMEOUTS = 30;
 const MAX_STALL_FACTOR = 64;
 
 interface Failure extends Backoff {
@@ -53,9 +54,14 @@ interface Move {
   progressAt: Micros;
 }
 
+/** ../departures/marks.ts implements and describes it. */
+export interface MarkReader {
+  read(groups: readonly Group[], done: (error: RaftError | null, leaders: readonly Group[]) => void): void;
+}
+
 export class Mover {
   readonly #host: HostView;
-  readonly #guard: MarkGuard;
+  readonly #guard: MarkReader;
   readonly #capacity: Capacity;
   readonly #hostPolicy: BackoffPolicy;
   readonly #groupPolicy: BackoffPolicy;
@@ -71,12 +77,12 @@ export class Mover {
   #uncompared: Group[] = [];
   #isReading = false;
 
-  constructor(host: HostView, hostProcess: ProcessResources, capacity: Capacity, guard: MarkGuard) {
+  constructor(host: HostView, hostProcess: ProcessResources, capacity: Capacity, guard: MarkReader) {
     this.#guard = guard;
     this.#host = host;
     this.#capacity = capacity;
-    this.#hostPolicy = new BackoffPolicy(hostProcess, electionTimeouts(host.root, 10), 8);
-    this.#groupPolicy = new BackoffPolicy(hostProcess, electionTimeouts(host.root, 20), 128);
+    this.#hostPolicy = new BackoffPolicy(hostProcess, electionTimeouts(host.root, TIMEOUTS.moveHostBackoff), 8);
+    this.#groupPolicy = new BackoffPolicy(hostProcess, electionTimeouts(host.root, TIMEOUTS.moveGroupBackoff), 128);
   }
 
   /** The revision of the placement for which `unmoved` is complete, or 0. */
@@ -238,7 +244,7 @@ export class Mover {
     if (outdated.length > 0)
       return `the code on ${hostsText(outdated)} is older than a group's state: deploy the newer version there`;
     const factor = Math.min(2 ** (this.#assignments.get(group)?.failures ?? 0), MAX_STALL_FACTOR);
-    if (targets.length === 0 || clock.now() - move.progressAt < electionTimeouts(this.#host.root, factor * STALL_TIMEOUTS))
+    if (targets.length === 0 || clock.now() - move.progressAt < electionTimeouts(this.#host.root, factor * TIMEOUTS.moveStall))
       return null;
     return `a move to ${hostsText(targets)} made no progress, and will be retried: check the status of that host`;
   }

@@ -6,35 +6,34 @@
 import { isPlaceholder } from "../../../core/membership/configuration.js";
 import type { MemberId } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
+import { invalid } from "../../api/given-options.js";
 import type { Group } from "../../group/group.js";
 import type { WantedChange } from "../../group/membership/membership.js";
+import { notExecuted } from "../../group/outcomes.js";
 import { memberName } from "../../member-id.js";
 import type { AbortableCall } from "../../process/abortable-call.js";
 import { throwIfStopped } from "../../process/abortable-call.js";
 import type { ProcessResources } from "../../process/process-resources.js";
 import type { Task } from "../../task.js";
 import type { PlacementNote } from "../../wire/host-notes.js";
-import { isBeingRemoved, type MarkGuard } from "../departures/marks.js";
-import { refusal } from "../departures/retire-calls.js";
+import { electionTimeouts, type HostView, hostsOf, isHostDown, placementOf, type Root, revisionOf } from "../common/host-view.js";
+import { isBeingRemoved } from "../common/marked-hosts.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import { failedReplicasOf, stuckReasonOf } from "../health/failed-replicas.js";
-import { electionTimeouts, type HostView, hostsOf, isHostDown, placementOf, type Root, revisionOf } from "../host-view.js";
-import type { Capacity } from "../list/capacity.js";
-import { refused } from "../list/group-calls.js";
+import { hostIn, type Placement, retiringIn, votersOf } from "../list/placement.js";
 import { Announcements } from "./announcements.js";
+import type { Capacity } from "./capacity.js";
+import type { MarkReader } from "./mover.js";
 import { Mover } from "./mover.js";
 import type { PlacementOptions } from "./options.js";
-import { hostIn, type Placement, retiringIn, votersOf } from "./placement.js";
 import { provisionalPlacement } from "./record-rules.js";
 import { Registrar } from "./registrar.js";
 import { backlogOf, type PlacementStatus, placementStatusOf, type Unmoved } from "./status.js";
 
-/** How many election timeouts a call waits for the list to record a cluster that has just started, or a host that has just joined. */
-const RECORD_TIMEOUTS = 10;
-
 interface Subject extends HostView {
   /** The groups that hold up a retirement, and that no leader reports. */
-  readonly retirementBlockers: readonly Unmoved[];
-  readonly guard: MarkGuard;
+  readonly retirementObstacles: readonly Unmoved[];
+  readonly guard: MarkReader;
   readonly replicaCount: number;
 }
 
@@ -98,14 +97,14 @@ export class Placer {
       members: [],
       reason: stuckReasonOf(own, each),
     }));
-    const unmoved = [...this.mover.unmoved(), ...failed, ...this.#host.retirementBlockers];
+    const unmoved = [...this.mover.unmoved(), ...failed, ...this.#host.retirementObstacles];
     const retiring = retiringIn(placementOf(this.#root));
     return {
       kind: "placement",
       boot: this.#root.storage?.boot ?? 0,
       replicas: this.#options?.replicas ?? 0,
       zone: this.#options?.zone ?? "",
-      isMarked: true,
+      hasCurrentFormat: true,
       revision: this.mover.revision,
       replicaCount: this.#host.replicaCount,
       leaders: this.#host.census.leaders.size,
@@ -132,32 +131,36 @@ export class Placer {
     const voting = [...voters, ...votersOutgoing, ...(staged?.promote ?? [])].map(memberName);
     const removesVoter = [remove ?? []].flat().some((member) => voting.includes(member));
     if (wanted.kind === "cancel" || removesVoter || [add, promote, demote].some((list) => (list?.length ?? 0) > 0))
-      return refusal(
+      return invalid(
         `the cluster chooses the voters of "${name}", because it has the option placement: add a host with host.membership.add, or move its groups away with host.retire (quorate member retire)`,
-        "placed",
+        { reason: "placed" },
       );
     const retiring = retiringIn(placementOf(this.#root)).map(memberName);
     const learner = retiring.find((host) => [addLearners ?? []].flat().some((member) => member?.name === host));
-    return learner === undefined ? null : refusal(`${learner} is retiring: choose another host`, "hostRetiring", learner);
+    return learner === undefined
+      ? null
+      : invalid(`${learner} is retiring: choose another host`, { reason: "hostRetiring", value: learner });
   }
 
   /** Returns the placement once it includes this host, or throws the reason why it does not. */
   *recorded(call: AbortableCall, host: MemberId): Task<Placement> {
     const root = this.#root;
     if (isPlaceholder(host))
-      throw refused(
+      throw notExecuted(
         "unknownMember",
         `${memberName(host)} has never connected: remove it with host.membership.remove(${JSON.stringify(memberName(host))})`,
       );
-    for (const deadline = root.clock.now() + electionTimeouts(root, RECORD_TIMEOUTS); ; yield* call.pause()) {
+    for (const deadline = root.clock.now() + electionTimeouts(root, TIMEOUTS.placementRecord); ; yield* call.pause()) {
       const placement = placementOf(root);
       if (placement !== null && hostIn(placement, host) !== undefined) return placement;
       throwIfStopped(root);
       if (!this.isOn)
-        throw refusal("this call requires the placement option on every host, such as placement: { replicas: 3 }", "notPlaced");
+        throw invalid("this call requires the placement option on every host, such as placement: { replicas: 3 }", {
+          reason: "notPlaced",
+        });
       if (root.clock.now() < deadline) continue;
       const cause = placement === null ? this.#registrar.disagreement : null;
-      throw refusal(cause ?? `placement has not recorded ${memberName(host)} yet: try again shortly`, "notPlaced");
+      throw invalid(cause ?? `placement has not recorded ${memberName(host)} yet: try again shortly`, { reason: "notPlaced" });
     }
   }
 }

@@ -10,8 +10,8 @@ import { type Configuration, isPlaceholder } from "../../../core/membership/conf
 import type { MemberId } from "../../../core/types.js";
 import { parseAddress } from "../../api/address.js";
 import type { PlacementNote } from "../../wire/host-notes.js";
-import { hostsText } from "../host-view.js";
-import type { PlacedHost, Placement } from "./placement.js";
+import { hostsText } from "../common/host-view.js";
+import type { PlacedHost, Placement } from "../list/placement.js";
 
 /** What a host announces. Null if it is not connected, or has announced nothing since it started. */
 export type Announced = (id: MemberId) => Pick<PlacementNote, "replicas" | "zone"> | null;

@@ -1,16 +1,24 @@
 /** Keeps the list's placement current, on the leader of group 0. record-rules.ts has the rules. */
+
 import { isJoint } from "../../../core/membership/quorum.js";
 import type { MemberId, Micros, Term } from "../../../core/types.js";
 import { submitProposal } from "../../group/requests.js";
 import { call, runTask, type Task } from "../../task.js";
-import { electionTimeouts, hostsOf, isHostDown, listOf, placementOf, RETRY_MICROS, type Root, revisionOf } from "../host-view.js";
+import {
+  electionTimeouts,
+  hostsOf,
+  isHostDown,
+  listOf,
+  placementOf,
+  RETRY_MICROS,
+  type Root,
+  revisionOf,
+} from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import { decodeOutcome, encodePlacement } from "../list/group-list.js";
+import { hostIn, type PlacedHost, type Placement, takesGroups } from "../list/placement.js";
 import type { Announcements } from "./announcements.js";
-import { hostIn, type PlacedHost, type Placement, takesGroups } from "./placement.js";
 import { disagreementWith, nextPlacement } from "./record-rules.js";
-
-/** A disagreement is normal while hosts start, so it becomes a warning only after this many election timeouts. */
-const GRACE_TIMEOUTS = 10;
 
 interface Parts {
   readonly root: Root;
@@ -75,7 +83,7 @@ export class Registrar {
     const isMember = root.state === "running" && listOf(root) !== "notStarted";
     const problem = isMember ? (this.disagreement ?? shortageIn(placementOf(root)) ?? dominantZoneIn(placementOf(root))) : null;
     this.#problemSince = problem === null ? null : (this.#problemSince ?? now);
-    const warning = now - (this.#problemSince ?? now) >= electionTimeouts(root, GRACE_TIMEOUTS) ? problem : null;
+    const warning = now - (this.#problemSince ?? now) >= electionTimeouts(root, TIMEOUTS.placementGrace) ? problem : null;
     // Without a leader, a warning would be reported as the reason why there is none.
     if (warning !== null && warning !== this.warning && root.leader() !== null) root.warning(warning);
     this.warning = warning;

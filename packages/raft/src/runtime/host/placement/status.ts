@@ -1,15 +1,15 @@
 /** What placement reports to programs and operators. It adds up the hosts' announcements, which can be an election timeout old. */
+
 import type { MemberId, Micros } from "../../../core/types.js";
 import { memberName } from "../../member-id.js";
 import type { Backlog, PlacementNote } from "../../wire/host-notes.js";
 import { MAX_REASON_CHARACTERS, MAX_STUCK_GROUPS } from "../../wire/host-notes.js";
-import { electionTimeouts, hostsOf, isHostDown, listOf, placementOf, type Root, revisionOf } from "../host-view.js";
+import { electionTimeouts, hostsOf, isHostDown, listOf, placementOf, type Root, revisionOf } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
+import type { Placement } from "../list/placement.js";
 import type { Announcements } from "./announcements.js";
-import type { Placement } from "./placement.js";
 import { nextPlacement } from "./record-rules.js";
 
-/** An obstacle is reported once it has lasted for this many election timeouts. An election, or a quick restart, needs no advice. */
-const STUCK_TIMEOUTS = 10;
 /** Matches the result of `forcedRemovalOf`. */
 const FORCED_REMOVAL = /host\.membership\.remove\("(?:[^"\\]|\\.)*", \{ force: \[name\] \}\)/;
 
@@ -58,7 +58,7 @@ export interface Unmoved {
 }
 
 export function isStuckSince(root: Root, since: Micros): boolean {
-  return root.clock.now() - since >= electionTimeouts(root, STUCK_TIMEOUTS);
+  return root.clock.now() - since >= electionTimeouts(root, TIMEOUTS.stuck);
 }
 
 /** Announced reasons are short, so the host that shows this advice fills in the names. */

@@ -21,12 +21,9 @@ import type { Exchange } from "../../process/exchange.js";
 import type { Task } from "../../task.js";
 import { asError } from "../../task.js";
 import type { RebuildStatus, ResponseTo } from "../../wire/host-notes.js";
-import { electionTimeouts, hostsOf, hostsText, isRemoved, type Root, readList } from "../host-view.js";
-import { refused } from "../list/group-calls.js";
+import { electionTimeouts, hostsOf, hostsText, isRemoved, type Root, readList } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import type { RebuildQuery } from "./rebuild-steps.js";
-
-/** How many election timeouts an obstacle may last. An election, or a change in progress, takes less. */
-const BLOCKED_TIMEOUTS = 10;
 
 interface Parts {
   readonly root: Root;
@@ -70,14 +67,14 @@ export class RebuildCalls {
     const { name, host } = rebuild;
     throwIfStopped(root);
     if (this.#groups.has(name))
-      throw transient("changePending", `a replica of "${name}" is already being rebuilt: wait for that`);
+      throw notExecuted("changePending", `a replica of "${name}" is already being rebuilt: wait for that`);
     this.#groups.add(name);
     try {
       const subject = (yield* readList(call, root)).find(name)?.group;
       if (subject === undefined) throw notFound(name);
       const member = hostsOf(root).find((id) => memberName(id) === host);
       if (member === undefined)
-        throw refused("unknownMember", `${shown(host)} is not a host: the hosts are ${hostsText(hostsOf(root))}`);
+        throw notExecuted("unknownMember", `${shown(host)} is not a host: the hosts are ${hostsText(hostsOf(root))}`);
       const { isLearner } = yield* this.#repeat(call, rebuild, { subject, member });
       return yield* call.detached((own) => this.#replace(own, call, rebuild, { subject, member }, isLearner));
     } finally {
@@ -114,7 +111,7 @@ export class RebuildCalls {
       const stop = refuseIfStopped(root);
       if (stop !== null) throw failureOf(rebuild, stop.code, stop.message);
       if (isRemoved(root, target.subject)) throw notFound(name);
-      if (!hostsOf(root).includes(target.member)) throw refused("unknownMember", `${host} was removed during the rebuild`);
+      if (!hostsOf(root).includes(target.member)) throw notExecuted("unknownMember", `${host} was removed during the rebuild`);
       const open = [latest.leader, latest.replica].filter(({ is }) => is !== "done");
       const worst = open.find(({ is }) => is === "refused") ?? open.find(({ is }) => is === "blocked") ?? open[0];
       isDone = worst === undefined;
@@ -123,7 +120,7 @@ export class RebuildCalls {
       if (worst.is === "refused") throw failureOf(rebuild, "invalidArgument", worst.reason);
       const hasReplicaFailed = worst === latest.replica && worst !== silentReplica;
       if (worst.is === "busy") unblockedAt = root.clock.now();
-      else if (root.clock.now() - unblockedAt >= electionTimeouts(root, BLOCKED_TIMEOUTS))
+      else if (root.clock.now() - unblockedAt >= electionTimeouts(root, TIMEOUTS.rebuildObstacle))
         throw failureOf(rebuild, hasReplicaFailed ? "failed" : "votersNotReady", worst.reason);
     };
     const onResponse = ({ party, status }: ResponseTo<"rebuildQuery">): void => {
@@ -138,10 +135,6 @@ export class RebuildCalls {
 function notFound(name: string): RaftError {
   const detail = { outcome: "not-executed", retry: "never", reason: "groupNotFound", value: name } as const;
   return new RaftError("invalidArgument", `there is no group ${shown(name)}`, detail);
-}
-
-function transient(code: RaftError["code"], message: string): RaftError {
-  return new RaftError(code, message, { outcome: "not-executed", retry: "now" });
 }
 
 function failureOf({ name, host, step }: Rebuild, code: RaftError["code"], cause: string): RaftError {

@@ -20,14 +20,12 @@ import type { Exchange, Respond } from "../../process/exchange.js";
 import { asError } from "../../task.js";
 import type { NoteOfKind, RebuildStatus } from "../../wire/host-notes.js";
 import { MAX_REASON_CHARACTERS } from "../../wire/host-notes.js";
-import { electionTimeouts, hostsText, isHostDown, listOf, ownIdOf, placementOf, type Root } from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
+import { electionTimeouts, hostsText, isHostDown, listOf, ownIdOf, placementOf, type Root } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import { type GroupPhases, onDiskIn } from "../lifecycle/group-phases.js";
 import { type LocalGroups, STILL_DESTROYING } from "../lifecycle/local-groups.js";
-import { retiringIn } from "../placement/placement.js";
-
-/** The hold after a removal is long enough for the deletion, so that placement can finish a rebuild that was interrupted. */
-const HOLD_TIMEOUTS = { remove: 20, addVoter: 3, addLearner: 3 };
+import type { GroupRecord } from "../list/group-record.js";
+import { retiringIn } from "../list/placement.js";
 
 export type RebuildQuery = NoteOfKind<"rebuildQuery">;
 
@@ -95,7 +93,7 @@ export class RebuildSteps<Machine extends StateMachine = StateMachine> {
     if (known !== undefined && known.member !== member && this.isHeld(subject)) return null;
     const hold = known?.member === member ? known : { member, until: now, isChanging: false, refusal: null };
     if (step === "check") return hold;
-    hold.until = now + electionTimeouts(root, HOLD_TIMEOUTS[step]);
+    hold.until = now + electionTimeouts(root, step === "remove" ? TIMEOUTS.rebuildRemovalHold : TIMEOUTS.rebuildAdditionHold);
     this.#holds.set(subject, hold);
     return hold;
   }

@@ -1,13 +1,14 @@
 /** Sends the attempts of this host's calls to other hosts, matches the replies, and notices the attempts that will get none. */
+
 import { invariant } from "../../../core/invariants.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import { isSameProcess } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import type { RoutedCall, RoutedReply, RoutedRequest } from "../../wire/routed-notes.js";
-import { electionTimeouts, type Root, started } from "../host-view.js";
+import { electionTimeouts, type Root, started } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import type { Candidates } from "./candidates.js";
 import type { Outbox, Unsent } from "./outbox.js";
-import { PATIENCE_TIMEOUTS } from "./rules.js";
 
 const NEVER = Number.MAX_SAFE_INTEGER;
 
@@ -105,7 +106,7 @@ export class Attempts {
       const current = hostProcess.peers.helloOf(host);
       const isDown = hostProcess.isDown(host);
       if (!isDown) pending.upAt = now;
-      const isGone = now - pending.upAt >= electionTimeouts(this.#root, PATIENCE_TIMEOUTS);
+      const isGone = now - pending.upAt >= electionTimeouts(this.#root, TIMEOUTS.routePatience);
       this.#lose(host, ({ isQuery, hello, unsent }) => {
         if (isGone || (current !== null && !isSameProcess(hello, current))) return true;
         return isDown && (isQuery || (unsent !== null && this.#outbox.has(host, unsent)));
@@ -124,7 +125,7 @@ export class Attempts {
   #acknowledge(host: MemberId): void {
     const hello = this.#candidates.closing.get(host);
     if ((this.#byHost.get(host)?.attempts.size ?? 0) > 0 || !this.#toAcknowledge.delete(host) || hello === undefined) return;
-    const expiresAt = this.#root.clock.now() + electionTimeouts(this.#root, PATIENCE_TIMEOUTS);
+    const expiresAt = this.#root.clock.now() + electionTimeouts(this.#root, TIMEOUTS.routePatience);
     this.#outbox.send(host, hello, { kind: "closingAcknowledged" }, expiresAt);
   }
 }

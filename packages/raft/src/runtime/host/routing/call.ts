@@ -29,17 +29,18 @@ import { startCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
 import type { Timer, Timers } from "../../timers.js";
 import type { RoutedError, RoutedReply, RoutedRequest, Seen } from "../../wire/routed-notes.js";
-import { electionTimeouts, isRemoved, listOf, ownIdOf, type Root, started } from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
-import { awaitRestore } from "../list/restore-waits.js";
+import { electionTimeouts, isRemoved, listOf, ownIdOf, type Root, started } from "../common/host-view.js";
+import { awaitRestore } from "../common/restore-waits.js";
+import { TIMEOUTS } from "../common/timeouts.js";
+import type { GroupRecord } from "../list/group-record.js";
+import { nameTaken, type ObjectName } from "../list/object-names.js";
 import type { GroupLocator } from "../locating/group-locator.js";
-import { nameTaken, type ObjectName } from "../objects/names.js";
 import type { Found } from "../objects/object-finder.js";
 import type { Attempt, AttemptOwner, Attempts } from "./attempts.js";
 import type { Candidates } from "./candidates.js";
 import { routedErrorOf } from "./incoming-calls.js";
 import { hasReachedLeader, type LocalReplicas, type ServedRequest, Serving } from "./local-replicas.js";
-import { afterSilence, type CallKind, chooseHost, HOLD_TIMEOUTS, mayRetry, PATIENCE_TIMEOUTS, pauseAfter } from "./rules.js";
+import { afterSilence, type CallKind, chooseHost, mayRetry, pauseAfter } from "./rules.js";
 
 /** The serving host gets this much less time, at most, so that its own error arrives before the caller's deadline. */
 const REPLY_MICROS = 100_000;
@@ -240,7 +241,7 @@ export class Call implements AttemptOwner, Linked<Call> {
     const { operation, hidesIndex, message, caller, previous } = this.request;
     const { group } = record;
     const seen = previous?.seen ?? null;
-    const left = this.#kind === "watch" ? electionTimeouts(root, HOLD_TIMEOUTS) : this.#expiresAt - now;
+    const left = this.#kind === "watch" ? electionTimeouts(root, TIMEOUTS.watchHold) : this.#expiresAt - now;
     if (this.#kind !== "command") {
       this.#startDeadline();
       this.#limitPatience(host, left);
@@ -265,7 +266,7 @@ export class Call implements AttemptOwner, Linked<Call> {
 
   /** A message can be lost with its connection, and a replica can lag. The wait doubles, so that a slow query does not pile up. */
   #limitPatience(host: MemberId, left: Micros): void {
-    const patience = electionTimeouts(this.#parts.root, PATIENCE_TIMEOUTS);
+    const patience = electionTimeouts(this.#parts.root, TIMEOUTS.routePatience);
     this.#after(this.#kind === "watch" ? left + patience : patience * 2 ** this.#expiredWaits, () => {
       this.#expiredWaits += 1;
       if (this.#remote !== null && this.#kind === "query") this.#overdue = [...(this.#overdue ?? []), this.#remote];
@@ -365,7 +366,7 @@ export class Call implements AttemptOwner, Linked<Call> {
       if (this.#located?.includes(name) !== false) lines.push(`Host ${name}: ${obstacle.replace(/\.$/, "")}`);
     if (lines.length > 0) return lines.join(". ");
     if (this.#remote !== null) return `Host ${memberName(this.#remote.host)} has not responded`;
-    return (this.#local?.node ?? root).blocker ?? root.hostProcess.cpu.warning ?? WHO_IS_UP;
+    return (this.#local?.node ?? root).obstacle ?? root.hostProcess.cpu.warning ?? WHO_IS_UP;
   }
 
   #finish(error: RaftError | null, result: ProposeResult | null): void {

@@ -2,9 +2,9 @@
 import type { MemberId } from "../../../core/types.js";
 import { isSameProcess, memberName } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
-import { type HostView, hostsOf, listOf, ownIdOf, placementOf } from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
-import { votersOf } from "../placement/placement.js";
+import { type HostView, hostsOf, listOf, ownIdOf, placementOf } from "../common/host-view.js";
+import type { GroupRecord } from "../list/group-record.js";
+import { votersOf } from "../list/placement.js";
 import { isHealthy } from "./local-replicas.js";
 import type { HostState } from "./rules.js";
 

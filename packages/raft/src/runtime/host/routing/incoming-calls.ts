@@ -1,4 +1,5 @@
 /** Serves the routed calls of other hosts, within limits for each of them. */
+
 import type { MemberId, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
@@ -6,11 +7,11 @@ import { notExecuted } from "../../group/outcomes.js";
 import { memberName } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import type { RoutedCall, RoutedError, RoutedRequest } from "../../wire/routed-notes.js";
-import { electionTimeouts, type HostView } from "../host-view.js";
+import { electionTimeouts, type HostView } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import { type LocalReplicas, Serving } from "./local-replicas.js";
 import type { Outbox } from "./outbox.js";
 import { Quotas } from "./quotas.js";
-import { PATIENCE_TIMEOUTS } from "./rules.js";
 
 /** A caller enforces its own limits. These are higher, because a call that it has abandoned stays here until its timeout. */
 const QUOTA_FACTOR = 2;
@@ -38,7 +39,7 @@ export class IncomingCalls {
     // A held query must not keep the buffer of a whole network read alive.
     const request = given.seen === null ? given : { ...given, message: given.message.slice() };
     const what = request.seen === null ? "calls" : "watches";
-    const asker = new Asker(from, hello, requestId, request, now + timeout + electionTimeouts(root, PATIENCE_TIMEOUTS));
+    const asker = new Asker(from, hello, requestId, request, now + timeout + electionTimeouts(root, TIMEOUTS.routePatience));
     const bytes = request.message.length;
     const refusal = this.#quotas.refusal(from, what) ?? (this.#outbox.unsentBytes(from) < MAX_UNSENT_BYTES ? null : unsent());
     if (refusal !== null) return this.#reply(asker, refusal, null);

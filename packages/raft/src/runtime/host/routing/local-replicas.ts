@@ -2,6 +2,7 @@
  * Runs routed requests on this host's replicas, for its own callers and for other hosts alike, so that both get the same results
  * and errors. It never routes a request further. What a replica cannot serve is refused or given back as `not-executed`.
  */
+
 import { invariant } from "../../../core/invariants.js";
 import type { Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
@@ -15,10 +16,11 @@ import type { Proposal, SettleProposal } from "../../group/proposals/proposal.js
 import { acceptProposal, asProposed, refuseProposal, submitQuery } from "../../group/requests.js";
 import { type Linked, LinkedList } from "../../linked-list.js";
 import type { RoutedRequest, Seen } from "../../wire/routed-notes.js";
-import { electionTimeouts, type HostView, isRemoved, listOf } from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
+import { electionTimeouts, type HostView, isRemoved, listOf } from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
+import type { GroupRecord } from "../list/group-record.js";
 import { inspectGroup, isInspection } from "./inspection.js";
-import { mayServe, PATIENCE_TIMEOUTS } from "./rules.js";
+import { mayServe } from "./rules.js";
 
 /** Called once. With neither an error nor a result, the result of a held query has not changed. */
 export type Reply = (error: RaftError | null, result: ProposeResult | null) => void;
@@ -115,7 +117,7 @@ export class LocalReplicas {
    * overload, another host would only put them at the end of its own queue.
    */
   tick(now: Micros): void {
-    const patience = electionTimeouts(this.#host.root, PATIENCE_TIMEOUTS);
+    const patience = electionTimeouts(this.#host.root, TIMEOUTS.routePatience);
     for (const serving of this.#pending.remaining()) {
       const { node } = serving;
       if (node !== null && !isVoting(node)) this.giveBack(serving, notAVoter());
@@ -278,6 +280,6 @@ function notOpen(): RaftError {
   return notExecuted("notLeader", "it has not opened the group yet");
 }
 
-function withoutLeader({ blocker }: Group): RaftError {
-  return notExecuted("notLeader", blocker ?? "its replica has no leader");
+function withoutLeader({ obstacle }: Group): RaftError {
+  return notExecuted("notLeader", obstacle ?? "its replica has no leader");
 }

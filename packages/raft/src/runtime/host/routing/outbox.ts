@@ -11,7 +11,7 @@ import type { Hello } from "../../ports.js";
 import { type Timer, Timers } from "../../timers.js";
 import { encodeNote } from "../../wire/payload.js";
 import type { RoutedNote } from "../../wire/routed-notes.js";
-import type { Root } from "../host-view.js";
+import type { Root } from "../common/host-view.js";
 
 /** For each peer and heartbeat interval. */
 const MAIN_BYTES = 128 * 1024;

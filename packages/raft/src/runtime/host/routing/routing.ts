@@ -17,7 +17,7 @@ import { memberOf } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import { Timers } from "../../timers.js";
 import type { RoutedNote } from "../../wire/routed-notes.js";
-import { electionTimeouts, hostsOf, ownIdOf, type Root } from "../host-view.js";
+import { electionTimeouts, hostsOf, ownIdOf, type Root } from "../common/host-view.js";
 import { Attempts } from "./attempts.js";
 import { Call, type CallParts, type CallRequest } from "./call.js";
 import { Candidates } from "./candidates.js";

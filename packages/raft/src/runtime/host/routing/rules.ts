@@ -1,18 +1,15 @@
 /** The decisions of routed calls, as pure functions: which host to ask, whether a replica may serve, and whether to try again. */
+
 import type { Configuration } from "../../../core/membership/configuration.js";
 import type { MemberId, Micros, Role } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 
 /** A `watch` is a query that its replica holds until the result changes. It has no deadline. */
 export type CallKind = "command" | "query" | "watch";
 
 /** What a caller knows of another host. */
 export type HostState = "up" | "down" | "closing";
-
-/** A call waits this many election timeouts for a replica without a leader, for a host that is down, or for a query's result. */
-export const PATIENCE_TIMEOUTS = 2;
-/** A replica holds a watch's query for this many election timeouts, which is also what a lost message costs. */
-export const HOLD_TIMEOUTS = 10;
 
 const FIRST_PAUSE_MICROS = 2000;
 
@@ -56,5 +53,8 @@ export function afterSilence(kind: CallKind, wasSent: boolean): "retry" | "unkno
 
 /** The pause after a round in which no host has served the call. Thousands of watches can wait for hours, so they poll less often. */
 export function pauseAfter(kind: CallKind, round: number, electionMicros: Micros): Micros {
-  return Math.min(FIRST_PAUSE_MICROS * 2 ** round, kind === "watch" ? PATIENCE_TIMEOUTS * electionMicros : electionMicros / 4);
+  return Math.min(
+    FIRST_PAUSE_MICROS * 2 ** round,
+    kind === "watch" ? TIMEOUTS.routePatience * electionMicros : electionMicros / 4,
+  );
 }

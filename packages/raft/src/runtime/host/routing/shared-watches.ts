@@ -8,7 +8,7 @@
 import type { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
 import { notExecuted } from "../../group/outcomes.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
+import type { GroupRecord } from "../list/group-record.js";
 import type { Call, CallRequest, Previous } from "./call.js";
 
 export interface Abortable {

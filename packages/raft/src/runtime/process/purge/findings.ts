@@ -1,4 +1,4 @@
-/** Collects the places that a pass could not clean, and words them for the caller of `purge`. */
+/** Collects the places that a scrub could not clean, and words them for the caller of `purge`. */
 import type { Group } from "../../group/group.js";
 import { GROUP } from "../../log/group-log.js";
 import { listFolder } from "../../log/read.js";
@@ -22,7 +22,7 @@ export function subjectOf({ name, hostProcess }: Pick<Group, "hostProcess" | "na
 }
 
 export class Findings {
-  /** True if repeating the pass may remove more, even if nothing is written meanwhile. */
+  /** True if repeating the scrub may remove more, even if nothing is written meanwhile. */
   isIncomplete = false;
   readonly #byText = new Map<string, { readonly kind: PurgeFinding["kind"]; readonly subjects: string[] }>();
 

@@ -1,7 +1,7 @@
 /**
- * Keeps the promise that a running member holds no superseded data for longer than `purgePeriodMs`. It runs one pass (pass.ts) at a
+ * Keeps the promise that a running member holds no superseded data for longer than `purgePeriodMs`. It runs one scrub (scrub.ts) at a
  * time: when schedule.ts says so and there may be something to remove, and whenever `purge` asks for one (purge-calls.ts). A
- * program may run for only a moment at a time, so the first check is at startup, and `close` waits briefly for a pass that is due.
+ * program may run for only a moment at a time, so the first check is at startup, and `close` waits briefly for a scrub that is due.
  */
 
 import type { Group } from "../../group/group.js";
@@ -11,15 +11,15 @@ import type { PurgeFinding } from "../../wire/host-notes.js";
 import { AbortableCall } from "../abortable-call.js";
 import type { Directory } from "../data-directory.js";
 import { Findings, findQuarantined } from "./findings.js";
-import { type PassParts, runPass } from "./pass.js";
 import { mayHaveSuperseded } from "./replica.js";
 import { checkIntervalMs, forRetry, isDue, readPurgedAt, wallMs, writePurgedAt } from "./schedule.js";
+import { runScrub, type ScrubParts } from "./scrub.js";
 
-interface Parts extends Omit<PassParts, "log" | "pass"> {
+interface Parts extends Omit<ScrubParts, "log" | "scrub"> {
   readonly root: Group;
   readonly disk: Disk;
   readonly directory: Directory;
-  /** The result of `readPurgedAt`. Undefined without a wall clock, because no other clock tells whether a pass is overdue at startup. */
+  /** The result of `readPurgedAt`. Undefined without a wall clock, because no other clock tells whether a scrub is overdue at startup. */
   readonly purgedAt: number | null | undefined;
 }
 
@@ -29,17 +29,17 @@ const UNFINISHED =
 
 export class Purger {
   readonly #parts: Parts;
-  readonly #passes = new OneByOne();
+  readonly #scrubs = new OneByOne();
   readonly #call: AbortableCall;
-  /** Those who wait for a pass that has not begun. They share it. */
+  /** Those who wait for a scrub that has not begun. They share it. */
   #waiting: ((findings: readonly PurgeFinding[]) => void)[] = [];
   /** See schedule.ts. Null until a new directory has stored it. */
   #purgedAt: Parts["purgedAt"];
-  /** The log's `changes` at the last complete pass. What an earlier process has left is unknown. */
+  /** The log's `changes` at the last complete scrub. What an earlier process has left is unknown. */
   #cleanAt: number | null = null;
-  /** Those who wait for the scheduled pass that is due or in progress. Null if there is none. */
+  /** Those who wait for the scheduled scrub that is due or in progress. Null if there is none. */
   #closing: (() => void)[] | null = null;
-  /** `close` has stopped waiting. The pass may then miss the groups that close, so it must not count as complete. */
+  /** `close` has stopped waiting. The scrub may then miss the groups that close, so it must not count as complete. */
   #isAbandoned = false;
 
   constructor(parts: Parts) {
@@ -53,7 +53,7 @@ export class Purger {
     else root.timers.create().nextTurnIfIdle(() => this.#checkNow(true));
   }
 
-  /** Calls back when no scheduled pass is in progress, which is usually at once. After a second, it warns and calls back anyway. */
+  /** Calls back when no scheduled scrub is in progress, which is usually at once. After a second, it warns and calls back anyway. */
   beforeClose(done: () => void, warn: (message: string) => void): void {
     const { root } = this.#parts;
     const waiting = this.#closing;
@@ -71,14 +71,14 @@ export class Purger {
   #releaseClosing(): void {
     const waiting = this.#closing ?? [];
     this.#closing = null;
-    // The caller may be in the middle of a pass, or of a stop.
+    // The caller may be in the middle of a scrub, or of a stop.
     for (const done of waiting) this.#parts.root.clock.setImmediate(done);
   }
 
-  /** Calls back after a pass that begins after this call, unless the member stops. */
+  /** Calls back after a scrub that begins after this call, unless the member stops. */
   request(done: (findings: readonly PurgeFinding[]) => void): void {
     if (this.#waiting.push(done) > 1) return;
-    this.#passes.run(
+    this.#scrubs.run(
       () => this.#serveWaiting(),
       () => undefined,
     );
@@ -86,7 +86,7 @@ export class Purger {
 
   *#serveWaiting(): Task<void> {
     const waiting = this.#waiting.splice(0);
-    const { all } = yield* this.#pass("requested");
+    const { all } = yield* this.#scrub("requested");
     if (!this.#parts.root.hasStopped) for (const done of waiting) done(all);
   }
 
@@ -97,7 +97,7 @@ export class Purger {
 
   #checkNow(isAtStartup: boolean): void {
     // A check that fails is repeated by the next one.
-    this.#passes.run(
+    this.#scrubs.run(
       () => this.#check(isAtStartup),
       () => {
         this.#releaseClosing();
@@ -120,22 +120,22 @@ export class Purger {
       return;
     }
     this.#closing ??= [];
-    const { isIncomplete, all } = yield* this.#pass(isAtStartup ? "overdue" : "scheduled");
+    const { isIncomplete, all } = yield* this.#scrub(isAtStartup ? "overdue" : "scheduled");
     // Without a leader, a warning would be reported as the reason why there is none.
     if (!isIncomplete || !root.isUp || root.leader() === null) return;
     const reasons = all.filter(({ kind }) => kind === "member" || kind === "replica").map(({ message }) => message);
     root.warning(`superseded data is still on disk, and the purge will be repeated: ${reasons.slice(0, 3).join("; ")}`);
   }
 
-  *#pass(cause: "requested" | "overdue" | "scheduled"): Task<Findings> {
+  *#scrub(cause: "requested" | "overdue" | "scheduled"): Task<Findings> {
     const { root, disk, directory } = this.#parts;
     const findings = new Findings();
     const beganAt = wallMs(root.clock);
     this.#cleanAt = null;
     try {
       this.#call.check();
-      const parts = { ...this.#parts, pass: this.#call, log: directory.logPurge };
-      const changes = yield* runPass(parts, cause !== "scheduled", findings);
+      const parts = { ...this.#parts, scrub: this.#call, log: directory.logPurge };
+      const changes = yield* runScrub(parts, cause !== "scheduled", findings);
       if (cause === "requested") yield* findQuarantined(disk, findings);
       if (!findings.isIncomplete) {
         yield* this.#record(beganAt);

@@ -1,4 +1,4 @@
-/** The steps of a pass (pass.ts) for one running replica. */
+/** The steps of a scrub (scrub.ts) for one running replica. */
 
 import type { Index, Micros } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
@@ -52,7 +52,7 @@ export function* expireResults(node: Group): Task<void> {
 }
 
 /** Replaces the replica's snapshots and applied entries by its current state. Returns null, or why it could not. */
-export function* dropSuperseded(pass: AbortableCall, node: Group): Task<string | null> {
+export function* dropSuperseded(scrub: AbortableCall, node: Group): Task<string | null> {
   const { running, clock, options } = node;
   if (running === null) return STOPPED;
   const { raft, snapshots } = running;
@@ -67,19 +67,19 @@ export function* dropSuperseded(pass: AbortableCall, node: Group): Task<string |
     if (steps === MAX_STEPS) return "a new snapshot could not be written. See the member's warnings, and purge again";
     if (clock.now() > deadline)
       return "the replica is being repaired, migrated, backed up or copied to another member. Purge again when that has finished";
-    yield* awaitFollowers(pass, node, running, position.index);
+    yield* awaitFollowers(scrub, node, running, position.index);
     if (snapshots.isStopped) return STOPPED;
-    const outcome = yield* step(pass, running, (done) => snapshots.compaction.purge(position, done));
+    const outcome = yield* step(scrub, running, (done) => snapshots.compaction.purge(position, done));
     if (outcome !== "blocked") steps += 1;
     if (outcome !== "blocked" || snapshots.isWriting()) deadline = clock.now() + patience;
-    if (outcome !== "advanced") yield* pass.pause();
+    if (outcome !== "advanced") yield* scrub.pause();
   }
   return null;
 }
 
 /** A follower that lacks a dropped entry needs the whole state, so the leader waits for as long as its followers gain on `index`. */
 function* awaitFollowers(
-  pass: AbortableCall,
+  scrub: AbortableCall,
   { clock, options }: Group,
   { snapshots }: StartedGroup<StateMachine>,
   index: Index,
@@ -90,7 +90,7 @@ function* awaitFollowers(
     const lacking = snapshots.compaction.followersLack(index);
     if (lacking < least) [least, deadline] = [lacking, clock.now() + options.electionTimeoutMs * 1000];
     if (lacking === 0 || clock.now() > deadline) return;
-    yield* pass.pause();
+    yield* scrub.pause();
   }
 }
 
@@ -105,7 +105,7 @@ type Outcome = "advanced" | "blocked" | "failed";
 
 /** The work of a replica that stops never calls back. */
 function* step(
-  pass: AbortableCall,
+  scrub: AbortableCall,
   { snapshots }: StartedGroup<StateMachine>,
   start: (done: (outcome: Outcome) => void) => void,
 ): Task<Outcome> {
@@ -115,8 +115,8 @@ function* step(
     outcome ??= result;
     notify(ended);
   });
-  while (outcome === null && !snapshots.isStopped) yield* pass.pause({ endsEarly: ended });
+  while (outcome === null && !snapshots.isStopped) yield* scrub.pause({ endsEarly: ended });
   // The replica's own callbacks must finish before it gets more work.
-  yield* pass.pause({ duration: 0 });
+  yield* scrub.pause({ duration: 0 });
   return outcome ?? "blocked";
 }

@@ -1,7 +1,7 @@
 /**
- * Decides when a member purges by itself. A pass is due half a period after the last complete one began, so data that is superseded
- * just after a pass still has half a period for the next one, and for its retries. The time is the wall clock's, and is stored in the
- * directory, so that restarts do not postpone a pass.
+ * Decides when a member purges by itself. A scrub is due half a period after the last complete one began, so data that is superseded
+ * just after a scrub still has half a period for the next one, and for its retries. The time is the wall clock's, and is stored in the
+ * directory, so that restarts do not postpone a scrub.
  *
  * File: that time in milliseconds since 1970, as decimal text. Earlier releases ignore it.
  */
@@ -30,12 +30,12 @@ export function isDue(periodMs: number, purgedAt: number, now: number): boolean 
   return now < purgedAt || now - purgedAt >= periodMs / 2;
 }
 
-/** The `purgedAt` that makes an incomplete pass due again after an eighth of the period. */
+/** The `purgedAt` that makes an incomplete scrub due again after an eighth of the period. */
 export function forRetry(periodMs: number, now: number): number {
   return now - periodMs / 2 + periodMs / 8;
 }
 
-/** Null if there is no file. One that is damaged or unreadable makes a pass due. */
+/** Null if there is no file. One that is damaged or unreadable makes a scrub due. */
 export function* readPurgedAt(disk: Disk): Task<number | null> {
   try {
     const bytes = yield* ifThere(readWhole(disk, PATH, 32));

@@ -2,8 +2,8 @@
 import { expect, test, vi } from "vitest";
 import type { WantedChange } from "../../../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../../../src/runtime/group/requests.js";
-import { isBeingRemoved } from "../../../../src/runtime/host/departures/marks.js";
-import { hostsOf, listOf } from "../../../../src/runtime/host/host-view.js";
+import { hostsOf, listOf } from "../../../../src/runtime/host/common/host-view.js";
+import { isBeingRemoved } from "../../../../src/runtime/host/common/marked-hosts.js";
 import type { RaftError } from "../../../../src/runtime/index.js";
 import { backupWith, namesOf, PlacedHosts } from "../placement/placed-hosts.js";
 import { CHANGE } from "../recovery-world.js";

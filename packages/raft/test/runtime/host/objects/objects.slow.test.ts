@@ -1,7 +1,7 @@
 /** The rules of `host.objects`, one scenario each. test/sim/groups/random-objects.slow.test.ts checks them under random faults. */
 import { describe, expect, test, vi } from "vitest";
 import { CommandError, defineMachine, Rejection } from "../../../../src/index.js";
-import { MAX_GROUPS } from "../../../../src/runtime/host/list/capacity.js";
+import { MAX_GROUPS } from "../../../../src/runtime/host/placement/capacity.js";
 import { createTestMachine } from "../../../../src/testing.js";
 import { counter } from "../fleet.js";
 import { KINDS, ObjectHosts, org, user } from "./object-hosts.js";

@@ -1,6 +1,6 @@
 /** Turning placement on in a running cluster. */
 import { expect, test } from "vitest";
-import { placementOf } from "../../../../src/runtime/host/host-view.js";
+import { placementOf } from "../../../../src/runtime/host/common/host-view.js";
 import { PlacedHosts } from "./placed-hosts.js";
 
 const placement = { replicas: 3 };

@@ -4,8 +4,8 @@ import type { RaftHostOptions } from "../../../../src/runtime/facade/raft-host.j
 import type { Group } from "../../../../src/runtime/group/group.js";
 import { submitRead } from "../../../../src/runtime/group/requests.js";
 import type { SavedState } from "../../../../src/runtime/group/snapshots/backup-file.js";
-import { ownIdOf, placementOf } from "../../../../src/runtime/host/host-view.js";
-import { votersOf } from "../../../../src/runtime/host/placement/placement.js";
+import { ownIdOf, placementOf } from "../../../../src/runtime/host/common/host-view.js";
+import { votersOf } from "../../../../src/runtime/host/list/placement.js";
 import type { PlacementStatus } from "../../../../src/runtime/host/placement/status.js";
 import { memberName } from "../../../../src/runtime/member-id.js";
 import { runTask } from "../../../../src/runtime/task.js";

@@ -3,9 +3,9 @@ import { describe, expect, test } from "vitest";
 import { type Configuration, NO_CONFIGURATION } from "../../../../src/core/membership/configuration.js";
 import { placeholderId } from "../../../../src/runtime/group/membership/membership.js";
 import { decodeOutcome, encodeCreate, encodePlacement, GroupList } from "../../../../src/runtime/host/list/group-list.js";
+import { type PlacedHost, type Placement, STAGES, votersOf } from "../../../../src/runtime/host/list/placement.js";
 import { standInId } from "../../../../src/runtime/host/list/stand-in.js";
 import { readPlacement } from "../../../../src/runtime/host/placement/options.js";
-import { type PlacedHost, type Placement, STAGES, votersOf } from "../../../../src/runtime/host/placement/placement.js";
 import { type Announced, nextPlacement } from "../../../../src/runtime/host/placement/record-rules.js";
 import { backlogOf } from "../../../../src/runtime/host/placement/status.js";
 import type { CommittedEntry } from "../../../../src/runtime/index.js";
@@ -172,7 +172,7 @@ test("an announcement can be decoded, however many groups are stuck, and however
     kind: "placement",
     ...counts,
     zone: "rack",
-    isMarked: true,
+    hasCurrentFormat: true,
     backlog,
     retiring: [{ id: idOf("d"), backlog }],
   } as const;

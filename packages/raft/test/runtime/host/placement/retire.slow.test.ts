@@ -1,7 +1,7 @@
 /** Retiring hosts, alive and dead. */
 import { expect, test } from "vitest";
 import { submitChange } from "../../../../src/runtime/group/requests.js";
-import { hostsOf, listOf, placementOf, revisionOf } from "../../../../src/runtime/host/host-view.js";
+import { hostsOf, listOf, placementOf, revisionOf } from "../../../../src/runtime/host/common/host-view.js";
 import type { Survey } from "../../../../src/runtime/host/locating/group-surveys.js";
 import type { RetirementProgress } from "../../../../src/runtime/host/placement/status.js";
 import { CHANGE } from "../recovery-world.js";

@@ -13,7 +13,7 @@ test("a retired initial member is told to join, with its directory and with an e
   world.at("d").virtualDisk = world.emptyDisk("d");
   world.restart("d");
   world.run(2000);
-  expect(world.at("d").host.root.blocker).toContain("If d was removed or retired, restart it with the join option, and add it");
+  expect(world.at("d").host.root.obstacle).toContain("If d was removed or retired, restart it with the join option, and add it");
   expect(world.at("a").events).toContainEqual({
     type: "warning",
     message:

@@ -1,7 +1,7 @@
 /** Inputs for the pure functions of placement. Each letter is a host, which is alone in its zone by default. */
 import { type Configuration, type MemberRecord, NO_CONFIGURATION } from "../../../../src/core/membership/configuration.js";
 import type { MemberId } from "../../../../src/core/types.js";
-import type { PlacedHost, Placement } from "../../../../src/runtime/host/placement/placement.js";
+import type { PlacedHost, Placement } from "../../../../src/runtime/host/list/placement.js";
 import { memberId } from "../../../../src/runtime/member-id.js";
 
 /** A capital letter is an earlier incarnation of the same host. */

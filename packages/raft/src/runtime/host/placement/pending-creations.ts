@@ -9,8 +9,8 @@ import type { MemberId } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import { submitProposal } from "../../group/requests.js";
 import { type Timer, Timers } from "../../timers.js";
-import { listOf, RETRY_MICROS, type Root } from "../host-view.js";
-import { encodeNoChange, type GroupList } from "./group-list.js";
+import { listOf, RETRY_MICROS, type Root } from "../common/host-view.js";
+import { encodeNoChange, type GroupList } from "../list/group-list.js";
 
 /** Takes the error with which the proposal was settled, or null. */
 export type EndCreation = (error: RaftError | null) => void;

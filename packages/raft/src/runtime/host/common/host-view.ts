@@ -1,18 +1,18 @@
 /** What the parts of a host may read of it, and how they name its groups and hosts in messages. */
 
-import { invariant } from "../../core/invariants.js";
-import type { Index, MemberId, Micros } from "../../core/types.js";
-import type { KindHooks } from "../api/object-kinds.js";
-import type { Group } from "../group/group.js";
-import { submitRead } from "../group/requests.js";
-import { memberName } from "../member-id.js";
-import type { AbortableCall } from "../process/abortable-call.js";
-import type { Task } from "../task.js";
-import type { GroupReport } from "../wire/host-notes.js";
-import type { GroupCensus } from "./health/group-census.js";
-import type { GroupRecord } from "./lifecycle/group-files.js";
-import type { GroupList } from "./list/group-list.js";
-import type { Placement } from "./placement/placement.js";
+import { invariant } from "../../../core/invariants.js";
+import type { Index, MemberId, Micros } from "../../../core/types.js";
+import type { KindHooks } from "../../api/object-kinds.js";
+import type { Group } from "../../group/group.js";
+import { submitRead } from "../../group/requests.js";
+import { memberName } from "../../member-id.js";
+import type { AbortableCall } from "../../process/abortable-call.js";
+import type { Task } from "../../task.js";
+import type { GroupReport } from "../../wire/host-notes.js";
+import type { GroupList } from "../list/group-list.js";
+import type { GroupRecord } from "../list/group-record.js";
+import type { Placement } from "../list/placement.js";
+import type { GroupCensus } from "./group-census.js";
 
 /** This host's replica of group 0, which holds the group list. Its members are the hosts of the cluster. */
 export type Root = Group<GroupList>;

@@ -16,9 +16,9 @@ import type { Configuration } from "../../../core/membership/configuration.js";
 import { majority } from "../../../core/membership/quorum.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import type { GroupReport, StopReport } from "../../wire/host-notes.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
-import { laterOf, reportOfUnstarted } from "../locating/group-reports.js";
-import { isStandInOf } from "./stand-in.js";
+import { laterOf, reportOfUnstarted } from "../common/group-reports.js";
+import type { GroupRecord } from "../list/group-record.js";
+import { isStandInOf } from "../list/stand-in.js";
 
 export interface ReceivedStop {
   readonly report: StopReport;

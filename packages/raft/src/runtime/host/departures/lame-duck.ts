@@ -9,18 +9,11 @@ import type { MemberId, Micros } from "../../../core/types.js";
 import type { AbortableCall } from "../../process/abortable-call.js";
 import type { Exchange } from "../../process/exchange.js";
 import type { Task } from "../../task.js";
+import { electionTimeouts, hostsOf, isHostDown, type Root } from "../common/host-view.js";
+import { removedBy } from "../common/marked-hosts.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 
-import { electionTimeouts, hostsOf, isHostDown, type Root } from "../host-view.js";
-import { removedBy } from "./marks.js";
-
-/** A host is idle once its program has made no routed call for this many election timeouts. */
-const IDLE_TIMEOUTS = 10;
-/** A program can also make calls that no load balancer controls, so the wait ends after this many. */
-const MAX_WAIT_TIMEOUTS = 30;
-/** A request holds for this many, which covers the last check and the start of the removal. */
-const REQUEST_TIMEOUTS = 5;
-
-export class Farewell {
+export class LameDuck {
   readonly #root: Root;
   readonly #exchange: Exchange;
   readonly #lastCallAt: () => Micros | null;
@@ -55,7 +48,12 @@ export class Farewell {
     const isBusy = (id: MemberId): boolean => this.#send(id, "leave") && (this.#idleAt.get(id) ?? -1) < startedAt;
     const waited = (): Micros => root.clock.now() - startedAt;
     // Every host is asked in every round, because its request would otherwise expire.
-    while (root.isUp && hosts.filter(isBusy).length > 0 && continues() && waited() < electionTimeouts(root, MAX_WAIT_TIMEOUTS))
+    while (
+      root.isUp &&
+      hosts.filter(isBusy).length > 0 &&
+      continues() &&
+      waited() < electionTimeouts(root, TIMEOUTS.lameDuckLimit)
+    )
       yield* call.pause();
     return waited() >= electionTimeouts(root, 1);
   }
@@ -63,9 +61,9 @@ export class Farewell {
   #askedBy(from: MemberId): void {
     const root = this.#root;
     const now = root.clock.now();
-    this.#askedUntil = now + electionTimeouts(root, REQUEST_TIMEOUTS);
+    this.#askedUntil = now + electionTimeouts(root, TIMEOUTS.lameDuckRequest);
     const lastCallAt = this.#lastCallAt();
-    if (lastCallAt === null || now - lastCallAt >= electionTimeouts(root, IDLE_TIMEOUTS)) this.#send(from, "idle");
+    if (lastCallAt === null || now - lastCallAt >= electionTimeouts(root, TIMEOUTS.lameDuckIdle)) this.#send(from, "idle");
   }
 
   /** Returns false if the host cannot respond. */

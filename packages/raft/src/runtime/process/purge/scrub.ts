@@ -1,7 +1,7 @@
 /**
- * One *pass* removes from a member's directory everything that was superseded before the pass began:
+ * One *scrub* removes from a member's directory everything that was superseded before the scrub began:
  *
- * 1. If `purge` has asked for it, or the member has just started, every replica catches up with its leader. Any other pass leaves late commands to the next one.
+ * 1. If `purge` has asked for it, or the member has just started, every replica catches up with its leader. Any other scrub leaves late commands to the next one.
  * 2. Sessions and idempotency keys whose time is up expire, with their results.
  * 3. A host waits briefly for the groups that are starting, or whose data is about to be deleted.
  * 4. The log seals its segment.
@@ -26,22 +26,20 @@ import { catchUp, dropSuperseded, expireResults, hasSessionResults } from "./rep
 const MAX_CATCHING_UP = 128;
 /** Snapshots compete with the log for the disk. */
 const MAX_WRITING = 4;
-/** In election timeouts. A former member closes its replica after at most ten, and then asks whether it may delete the data. */
-const SETTLE_TIMEOUTS = 20;
 
-export interface PassParts {
+export interface ScrubParts {
   readonly root: Group;
   /** It is aborted when the member stops. */
-  readonly pass: AbortableCall;
+  readonly scrub: AbortableCall;
   readonly groups: RunningGroups;
   readonly log: LogPurge;
   /** Null for a process with a single group. */
   readonly host: HostPurge | null;
 }
 
-/** Returns the log's `changes` that the pass has covered. Throws if it has to give up. */
-export function* runPass(parts: PassParts, catchesUp: boolean, findings: Findings): Task<number> {
-  const { root, pass, groups, log, host } = parts;
+/** Returns the log's `changes` that the scrub has covered. Throws if it has to give up. */
+export function* runScrub(parts: ScrubParts, catchesUp: boolean, findings: Findings): Task<number> {
+  const { root, scrub, groups, log, host } = parts;
   const behind = new Set<Group>();
   const prepare = function* (node: Group): Task<void> {
     if (node.running === null || node.isNonMember) return;
@@ -74,13 +72,13 @@ export function* runPass(parts: PassParts, catchesUp: boolean, findings: Finding
       findings.add("database", subject, "the state machine has its own storage, which it must erase itself");
     if (hasSessionResults(node))
       findings.add("session", subject, "an open session keeps its latest results until its next command, or until it ends");
-    const failure = yield* dropSuperseded(pass, node);
+    const failure = yield* dropSuperseded(scrub, node);
     if (failure === null || node.removal !== null) return;
     findings.add("replica", subject, failure);
     findings.isIncomplete = true;
   };
   yield* forEach(nodes, purge, MAX_WRITING);
-  // A replica whose removal has begun during the pass may have been skipped, and keeps its files until the removal has finished.
+  // A replica whose removal has begun during the scrub may have been skipped, and keeps its files until the removal has finished.
   const skipped = new Set(nodes.filter(({ removal }) => removal !== null).map(({ number }) => number));
   for (const { group } of idle) skipped.delete(group);
   if (host !== null && skipped.size > 0) {
@@ -100,12 +98,12 @@ function* forEach(nodes: readonly Group[], body: (node: Group) => Task<void>, ma
 }
 
 /** Groups that begin to change later do not prolong the wait. Progress does, because a host may be opening thousands of groups. */
-function* settle({ root, pass }: PassParts, host: HostPurge): Task<void> {
+function* settle({ root, scrub }: ScrubParts, host: HostPurge): Task<void> {
   const changing = (): readonly IdleData[] => host.idleData().filter(({ change }) => change !== "none");
   const awaited = new Set(changing().map(({ group }) => group));
-  for (let least = Number.POSITIVE_INFINITY, deadline = 0; ; yield* pass.pause()) {
+  for (let least = Number.POSITIVE_INFINITY, deadline = 0; ; yield* scrub.pause()) {
     const left = changing().filter(({ group }) => awaited.has(group)).length;
-    if (left < least) [least, deadline] = [left, root.clock.now() + SETTLE_TIMEOUTS * root.options.electionTimeoutMs * 1000];
+    if (left < least) [least, deadline] = [left, root.clock.now() + host.settleTimeouts * root.options.electionTimeoutMs * 1000];
     if (left === 0 || root.clock.now() >= deadline) return;
   }
 }

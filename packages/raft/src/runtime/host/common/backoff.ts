@@ -1,6 +1,6 @@
 /** An exponential backoff from another host. It is reset when that host reconnects or ends a silence. */
-import type { MemberId, Micros } from "../../core/types.js";
-import type { ProcessResources } from "../process/process-resources.js";
+import type { MemberId, Micros } from "../../../core/types.js";
+import type { ProcessResources } from "../../process/process-resources.js";
 
 export interface Backoff {
   /** Since when the target's host had been up. The backoff applies only while that time is unchanged. */

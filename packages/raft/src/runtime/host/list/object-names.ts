@@ -1,9 +1,11 @@
 /** An object is a group named `KIND/NAME`, whose record in the group list has that kind. */
+
 import { RaftError } from "../../api/errors.js";
 import { invalidValue, shown } from "../../api/given-options.js";
 import { readOption, STRING } from "../../api/option-rules.js";
 import { checkGroupName, MAX_GROUP_NAME_BYTES } from "../../api/options.js";
-import type { GroupName } from "../lifecycle/group-files.js";
+import { notExecuted } from "../../group/outcomes.js";
+import type { GroupName } from "./group-record.js";
 
 export interface ObjectName extends GroupName {
   readonly kind: string;
@@ -29,12 +31,7 @@ export function nameTaken({ name, kind }: GroupName): RaftError {
     kind === undefined
       ? `the group ${shown(name)} is not an object, but belongs to stateMachine: call it through host.route, or use another name`
       : `the group ${shown(name)} is an object: call it through host.objects, or use another name`;
-  return new RaftError("invalidArgument", message, {
-    outcome: "not-executed",
-    retry: "never",
-    reason: "groupExists",
-    value: name,
-  });
+  return notExecuted("invalidArgument", message, { reason: "groupExists", value: name });
 }
 
 /** `cause` is the `Rejection` with which a command has declined to create it. */

@@ -7,8 +7,8 @@ import { memberName } from "../../member-id.js";
 import type { AbortableCall, Interruption } from "../../process/abortable-call.js";
 import { CAUSE_OF, throwIfStopped } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
-import { listOf, type Root, requestList, started } from "../host-view.js";
-import type { GroupList } from "./group-list.js";
+import type { GroupList } from "../list/group-list.js";
+import { listOf, type Root, requestList, started } from "./host-view.js";
 
 /** Returns once the list has the name, or no restore can bring it any more. */
 export function* awaitRestore(call: AbortableCall, root: Root, name: string): Task<void> {

@@ -22,7 +22,7 @@ test("each connection gets one notice, even if its queue is full at first", () =
   const told: string[] = [];
   const world = new VirtualHosts(["a", "b"], {
     sent(from, payload) {
-      if (payload.ok && payload.kind === "marked") told.push(from.charAt(0));
+      if (payload.ok && payload.kind === "currentFormat") told.push(from.charAt(0));
     },
   });
   world.create("a", "g");
@@ -30,7 +30,7 @@ test("each connection gets one notice, even if its queue is full at first", () =
 
   const { peers } = world.at("a").host.root.hostProcess;
   const send = peers.send.bind(peers);
-  const fits = (payload: Uint8Array): boolean => Buffer.compare(payload, encodeNote(0, { kind: "marked" })) !== 0;
+  const fits = (payload: Uint8Array): boolean => Buffer.compare(payload, encodeNote(0, { kind: "currentFormat" })) !== 0;
   const queue = vi.spyOn(peers, "send").mockImplementation((name, bytes, channel) => fits(bytes) && send(name, bytes, channel));
   world.kill("b");
   world.start("b");

@@ -22,14 +22,23 @@ import type { Task } from "../../task.js";
 import type { Timer } from "../../timers.js";
 import type { StopReport } from "../../wire/host-notes.js";
 import { MAX_REPORTS } from "../../wire/host-notes.js";
-import { chunksOf, electionTimeouts, groupsText, hostsOf, hostsText, listOf, ownIdOf, type Root, started } from "../host-view.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
+import {
+  chunksOf,
+  electionTimeouts,
+  groupsText,
+  hostsOf,
+  hostsText,
+  listOf,
+  ownIdOf,
+  type Root,
+  started,
+} from "../common/host-view.js";
+import { TIMEOUTS } from "../common/timeouts.js";
 import type { DurableStops } from "../lifecycle/group-stopper.js";
-import { encodeFree, type GroupList } from "./group-list.js";
+import { encodeFree, type GroupList } from "../list/group-list.js";
+import type { GroupRecord } from "../list/group-record.js";
 import { judgeStop, type ReceivedStop, type StopVerdict } from "./removal-verdict.js";
 
-/** All reports are sent and judged again after this many election timeouts, because the hosts may have changed. */
-const REPEAT_TIMEOUTS = 10;
 const MAX_FREED_AT_ONCE = 1024;
 const FORCE_REMOVAL = "removeGroup with force";
 const FORCE_REPLACEMENT = "restoreGroup with replace and force";
@@ -95,7 +104,7 @@ export class Removals {
     }
     if (list.removing.size === 0) return;
     if (root.clock.now() >= this.#repeatAt) {
-      this.#repeatAt = root.clock.now() + electionTimeouts(root, REPEAT_TIMEOUTS);
+      this.#repeatAt = root.clock.now() + electionTimeouts(root, TIMEOUTS.stopReportRepeat);
       this.#sent = new WeakMap();
     }
     this.#report(hostsOf(root));
@@ -164,7 +173,7 @@ export class Removals {
     const list = listOf(this.#root);
     const record = list === "notStarted" ? undefined : list.removing.get(group);
     const advice = record === undefined ? null : adviceOn([this.#judge()(record)], this.#forcingCall(record));
-    return advice ?? this.#root.blocker ?? "it finishes by itself, so wait, or raise timeoutMs";
+    return advice ?? this.#root.obstacle ?? "it finishes by itself, so wait, or raise timeoutMs";
   }
 
   /** `removeGroup` would also remove the replacement. */

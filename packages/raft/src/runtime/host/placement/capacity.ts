@@ -9,7 +9,7 @@
 import type { MemberId, Micros } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import { notExecuted } from "../../group/outcomes.js";
-import { electionTimeouts, hostsText, listOf, ownIdOf, placementOf, type Root } from "../host-view.js";
+import { electionTimeouts, hostsText, listOf, ownIdOf, placementOf, type Root } from "../common/host-view.js";
 import type { GroupSurveys } from "../locating/group-surveys.js";
 import { type EndCreation, PendingCreations } from "./pending-creations.js";
 

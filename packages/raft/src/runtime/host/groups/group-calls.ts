@@ -13,17 +13,17 @@ import { asUnknown } from "../../group/sessions/retry-until-known.js";
 import type { AbortableCall } from "../../process/abortable-call.js";
 import { attempt, startCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
-import { isBeingRemoved } from "../departures/marks.js";
-import { listOf, type Root, requestList, started } from "../host-view.js";
-import type { GroupName, GroupRecord } from "../lifecycle/group-files.js";
+import { listOf, type Root, requestList, started } from "../common/host-view.js";
+import { isBeingRemoved } from "../common/marked-hosts.js";
+import { awaitRestore } from "../common/restore-waits.js";
 import type { HostedGroup, LocalGroups } from "../lifecycle/local-groups.js";
-import { nameTaken } from "../objects/names.js";
+import { decodeOutcome, encodeBeginRemoval, encodeCreate, encodeFree, type ListOutcome } from "../list/group-list.js";
+import type { GroupName, GroupRecord } from "../list/group-record.js";
+import { nameTaken } from "../list/object-names.js";
+import { type Capacity, clusterFull } from "../placement/capacity.js";
 import type { Placer } from "../placement/placer.js";
-import { type Capacity, clusterFull } from "./capacity.js";
-import { decodeOutcome, encodeBeginRemoval, encodeCreate, encodeFree, type ListOutcome } from "./group-list.js";
 import type { RemovalConfirmations } from "./removal-confirmations.js";
 import type { Removals } from "./removals.js";
-import { awaitRestore } from "./restore-waits.js";
 
 interface Parts<Machine extends StateMachine> {
   readonly root: Root;
@@ -154,14 +154,14 @@ export class GroupCalls<Machine extends StateMachine> {
     if (chosen.some(({ id }) => isBeingRemoved(this.#root, id))) throw retiringHost(name);
     const missing = members?.find((member) => !known.some((each) => each.name === member));
     if (missing !== undefined || chosen.length === 0)
-      throw refused(
+      throw notExecuted(
         "unknownMember",
         `${missing === undefined ? "members is empty" : `${missing} is not a member`}: the members are ${known.map((each) => each.name).join(", ")}`,
       );
     // A placeholder's ID will change when the process connects, so it could never act as a member of the new group.
     const placeholder = chosen.find(({ id }) => isPlaceholder(id));
     if (placeholder !== undefined)
-      throw refused("unknownMember", `${placeholder.name} has not connected yet: start it, and try again`);
+      throw notExecuted("unknownMember", `${placeholder.name} has not connected yet: start it, and try again`);
     const sorted = chosen.toSorted((a, b) => (a.id < b.id ? -1 : 1));
     return { ...NO_CONFIGURATION, voters: sorted.map(({ id }) => id), members: sorted, leases: this.#root.options.leases };
   }
@@ -221,13 +221,9 @@ function isChangeOfLeader({ code, reason }: RaftError): boolean {
   return code === "leadershipLost" || code === "resultUnavailable" || reason === "entryReplaced";
 }
 
-export function refused(code: "invalidArgument" | "unknownMember", message: string): RaftError {
-  return new RaftError(code, message, { outcome: "not-executed", retry: "never" });
-}
-
 function retiringHost(name: string): RaftError {
   const message = `the group "${name}" cannot be created on a host that is retiring or being removed: use another host`;
-  return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "elsewhere", reason: "hostRetiring" });
+  return notExecuted("invalidArgument", message, { retry: "elsewhere", reason: "hostRetiring" });
 }
 
 function unfinishedRemoval(name: string, code: RaftError["code"], why: string): RaftError {

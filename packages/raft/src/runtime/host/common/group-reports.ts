@@ -6,7 +6,7 @@ import type { MemberId } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
 import type { GroupReport } from "../../wire/host-notes.js";
 import type { Tombstone } from "../../wire/notes.js";
-import type { GroupRecord } from "../lifecycle/group-files.js";
+import type { GroupRecord } from "../list/group-record.js";
 
 /** For a group that this host keeps failing to start. Without a report, the host would count as running it. */
 export function reportOfUnstarted({ group, founding: { voters, votersOutgoing } }: GroupRecord): GroupReport {

@@ -13,7 +13,7 @@ import { attempt, notify } from "../../process/abortable-call.js";
 import type { Exchange } from "../../process/exchange.js";
 import type { Task } from "../../task.js";
 import { encodeNote } from "../../wire/payload.js";
-import { electionTimeouts, groupsText, hostsOf, hostsText, isHostDown, ownIdOf, type Root } from "../host-view.js";
+import { electionTimeouts, groupsText, hostsOf, hostsText, isHostDown, ownIdOf, type Root } from "../common/host-view.js";
 
 export interface Removal {
   readonly name: string;
