@@ -40,8 +40,9 @@ type Start<T> = (done: (error: Error | null, result?: T | null) => void) => unkn
 /** The calls that wait for some state to change (`until`). Its owner calls `notify` after each change. */
 export type Listeners = Set<() => void>;
 
+/** A task that a listener resumes may start its next wait at once, which this change must not end too. */
 export function notify(listeners: Listeners): void {
-  for (const listener of listeners) listener();
+  for (const listener of [...listeners]) if (listeners.has(listener)) listener();
 }
 
 export class AbortableCall {

@@ -391,7 +391,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
     {
       id: "PM15",
       title: "a retiring host is removed before its groups have left",
-      find: 'stage === "leaving" || (yield* this.#release(id, findings))',
+      find: 'stage === "leaving" || (yield* this.#release(call, id, findings))',
       replace: 'stage === "retiring"',
     },
   ]),
