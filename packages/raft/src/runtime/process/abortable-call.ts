@@ -139,6 +139,7 @@ export class AbortableCall {
     if (outcome === null) {
       const giveUp = typeof started === "function" ? (started as GiveUp) : null;
       const interrupt = (error: Error): void => {
+        if (outcome !== null) return;
         outcome = { error, result: null };
         giveUp?.("aborted");
         resume();

@@ -276,9 +276,13 @@ export class Reconciler<Machine extends StateMachine> {
   /** Calls back once all pending writes have finished. */
   close(done: () => void): void {
     const parts = [this.#starter, this.#remover, this.#stopper];
-    runTask(function* () {
+    const closeAll = function* (): Task<void> {
       for (const part of parts) yield* part.close();
-    }, done);
+    };
+    runTask(closeAll, (error) => {
+      if (error !== null) throw error;
+      done();
+    });
   }
 }
 
