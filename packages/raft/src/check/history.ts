@@ -29,6 +29,11 @@ export interface Operation {
   readonly return: number | null;
 }
 
+/** @internal The time of the return. It is infinite if the operation is open or missing. */
+export function endOf(operation: Operation | undefined): number {
+  return operation?.return ?? Number.POSITIVE_INFINITY;
+}
+
 /** The history can't be read, or does not fit the model. The message says where and why. */
 export class HistoryError extends Error {
   override readonly name = "HistoryError";

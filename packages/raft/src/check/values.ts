@@ -24,3 +24,15 @@ function primitiveText(value: unknown): string {
   if (typeof value === "symbol") return String(value);
   return JSON.stringify(value) ?? "undefined";
 }
+
+/** Binary search: the position of the first item for which `isBefore` is false. */
+export function firstNotBefore<Item>(sorted: readonly Item[], isBefore: (item: Item) => boolean): number {
+  let low = 0;
+  let high = sorted.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(sorted[middle] as Item)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -7,7 +7,7 @@
  * drawing's size is therefore independent of the history's length.
  */
 
-import type { Operation } from "../history.js";
+import { endOf, type Operation } from "../history.js";
 import type { LegalPrefix } from "../search.js";
 import { labelText } from "./labels.js";
 
@@ -102,10 +102,6 @@ function show(operation: Operation, status: Status, number: number | null): Show
   return { operation, status, number, label: mark + text };
 }
 
-function endOf(operation: Operation | undefined): number {
-  return operation?.return ?? Number.POSITIVE_INFINITY;
-}
-
 /** The events of the shown operations in order of time, with their distance from the left. */
 class Columns {
   readonly #columnIndexes = new Map<string, number>();
@@ -125,15 +121,12 @@ class Columns {
       return end === null ? [begin] : [begin, [end, 1] as const];
     });
     events.sort(([time, kind], [otherTime, otherKind]) => time - otherTime || kind - otherKind);
-    for (const [time, kind] of events) {
-      const name = `${time} ${kind}`;
-      if (!this.#columnIndexes.has(name)) this.#columnIndexes.set(name, this.#columnIndexes.size);
-    }
+    for (const [time, kind] of events) this.#columnIndexes.getOrInsert(`${time} ${kind}`, this.#columnIndexes.size);
     const { slots, last } = this.#pointSlots(shown);
     const count = this.#columnIndexes.size;
-    const minimum = this.#returnsByColumn(shown);
+    const endingAt = Map.groupBy(shown, ({ operation: { return: end } }) => (end === null ? count : this.#columnOf(end, 1)));
     for (let column = 0, left = 0; column <= count; column += 1) {
-      const needed = (minimum[column] ?? []).map((item) => (this.#lefts[this.#callColumn(item)] ?? 0) + widthOf(item));
+      const needed = (endingAt.get(column) ?? []).map((item) => (this.#lefts[this.#callColumn(item)] ?? 0) + widthOf(item));
       left = Math.max(left, ...needed);
       this.#lefts.push(left);
       left += COLUMN_GAP + POINT_GAP * (slots.get(column)?.length ?? 0);
@@ -167,15 +160,6 @@ class Columns {
       slots.getOrInsert(last, []).push(item);
     }
     return { slots, last };
-  }
-
-  #returnsByColumn(shown: readonly Shown[]): readonly Shown[][] {
-    const columns: Shown[][] = Array.from({ length: this.#columnIndexes.size + 1 }, () => []);
-    for (const item of shown) {
-      const { return: end } = item.operation;
-      columns[end === null ? this.#columnIndexes.size : this.#columnOf(end, 1)]?.push(item);
-    }
-    return columns;
   }
 
   #callColumn({ operation }: Shown): number {

@@ -9,7 +9,8 @@
  * - Values that begin no observed value are all equivalent, whatever is appended to them: `UNSEEN`.
  */
 
-import type { Operation } from "../history.js";
+import { endOf, type Operation } from "../history.js";
+import { firstNotBefore } from "../values.js";
 import type { Simplified } from "./model.js";
 import { UNSEEN } from "./observation.js";
 import { closeUnknown, refused } from "./one-value.js";
@@ -60,16 +61,14 @@ function seenBy(item: Item): string | null {
   return typeof seen === "string" ? seen : null;
 }
 
-function endOf({ operation }: Item): number {
-  return operation.return ?? Number.POSITIVE_INFINITY;
-}
-
 function closeSeen(items: readonly Item[], initial: string): void {
   const texts = items.map(({ text }) => text).filter((text) => text !== null);
   let open = items.filter(({ operation, text }) => {
     return operation.return === null && text !== null && comesFromOneAlone(text, [initial, ...texts]);
   });
-  const observers = items.filter(({ operation }) => operation.return !== null).sort((left, right) => endOf(left) - endOf(right));
+  const observers = items
+    .filter(({ operation }) => operation.return !== null)
+    .sort((left, right) => endOf(left.operation) - endOf(right.operation));
   // The list grows during the loop: an open swap that was observed has itself observed the value it replaced.
   for (const observer of observers) {
     if (open.length === 0) return;
@@ -77,7 +76,7 @@ function closeSeen(items: readonly Item[], initial: string): void {
     if (seen === null) continue;
     open = open.filter((item) => {
       if (!seen.includes(item.text ?? "")) return true;
-      item.operation = closeUnknown(item.operation, Math.max(item.operation.call, endOf(observer)));
+      item.operation = closeUnknown(item.operation, Math.max(item.operation.call, endOf(observer.operation)));
       observers.push(item);
       return false;
     });
@@ -115,7 +114,8 @@ function mergeUnobserved(items: readonly Item[]): readonly Simplified[] {
     return typeof value === "string" ? [value] : [];
   });
   const sorted = [...new Set(seen)].sort();
-  const isSeenSoFar = (value: string): boolean => sorted[firstNotBefore(sorted, value)]?.startsWith(value) ?? false;
+  const isSeenSoFar = (value: string): boolean =>
+    sorted[firstNotBefore(sorted, (text) => text < value)]?.startsWith(value) ?? false;
   return items.map(({ original, operation, text }) => {
     if (text === null) return { original, operation };
     const { f, input } = operation;
@@ -123,18 +123,6 @@ function mergeUnobserved(items: readonly Item[]): readonly Simplified[] {
     if (isSeenSoFar(text)) return { original, operation };
     return { original, operation: { ...operation, input: f === "cas" ? [(input as readonly unknown[])[0], UNSEEN] : UNSEEN } };
   });
-}
-
-/** The position of the first text that does not sort before this one. */
-function firstNotBefore(sorted: readonly string[], text: string): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] ?? "") < text) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 /** Whether somebody may have read this value after the operation and before the next write of the whole value. */

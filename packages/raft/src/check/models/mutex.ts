@@ -8,7 +8,7 @@
  * Any other output is ignored. At first nobody holds it.
  */
 
-import type { Operation } from "../history.js";
+import { endOf, type Operation } from "../history.js";
 import { type Model, type Simplified, unknownFunction } from "./model.js";
 
 /** The holder of the mutex, or null if it is free. */
@@ -67,7 +67,7 @@ function simplify(operations: readonly Operation[]): readonly Simplified[] {
     if (operation.f === "acquire") owners.add(owner);
     else {
       const before = lastRelease.get(owner) ?? Number.NEGATIVE_INFINITY;
-      lastRelease.set(owner, Math.max(before, operation.return ?? Number.POSITIVE_INFINITY));
+      lastRelease.set(owner, Math.max(before, endOf(operation)));
     }
   }
   const matters = (operation: Operation): boolean => {

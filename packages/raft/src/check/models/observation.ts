@@ -12,7 +12,7 @@
  * `UNSEEN`, so that all such operations count as alike.
  */
 
-import type { Operation } from "../history.js";
+import { endOf, type Operation } from "../history.js";
 import type { Simplified } from "./model.js";
 
 /** Which values an operation observes and writes if it takes effect. */
@@ -85,7 +85,7 @@ function onlyWriters(items: readonly Item[], rules: ObservationRules): ReadonlyM
 /** Observers sorted by return, so that an open operation gets the earliest end that any of them proves. */
 function closeObserved(items: readonly Item[], writers: ReadonlyMap<string, Item>, rules: ObservationRules): void {
   const observers = items.filter((item) => item.operation.return !== null);
-  observers.sort((left, right) => endOf(left) - endOf(right));
+  observers.sort((left, right) => endOf(left.operation) - endOf(right.operation));
   // The list grows during the loop: an open swap that was observed has itself observed the value it replaced.
   for (const observer of observers) {
     for (const value of observer.footprint.observes) {
@@ -93,15 +93,11 @@ function closeObserved(items: readonly Item[], writers: ReadonlyMap<string, Item
       if (writer === undefined || writer.operation.return !== null) continue;
       // If the value was observed before its write was requested, the search will report a failure. Keep the interval valid until
       // then.
-      const before = Math.max(writer.operation.call, endOf(observer));
+      const before = Math.max(writer.operation.call, endOf(observer.operation));
       writer.operation = rules.close(writer.operation, before);
       observers.push(writer);
     }
   }
-}
-
-function endOf(item: Item): number {
-  return item.operation.return ?? Number.POSITIVE_INFINITY;
 }
 
 /** Whether the operation is finished or changes something. */

@@ -6,8 +6,8 @@
  * This applies only to values that are enqueued once and dequeued at most once.
  */
 
-import type { Operation } from "../history.js";
-import { canonicalText } from "../values.js";
+import { endOf, type Operation } from "../history.js";
+import { canonicalText, firstNotBefore } from "../values.js";
 import type { Simplified } from "./model.js";
 
 /** When a value was enqueued and dequeued. */
@@ -21,17 +21,18 @@ export function orderEnqueues(simplified: readonly Simplified[]): readonly Simpl
   const passages = passagesOf(simplified);
   const taken = passages.filter((passage): passage is Passage & { dequeue: Operation } => passage.dequeue !== null);
   taken.sort((left, right) => endOf(left.dequeue) - endOf(right.dequeue));
+  const takenBefore = (time: number): number => firstNotBefore(taken, ({ dequeue }) => endOf(dequeue) < time);
   const latestCalls = runningMaximum(taken.map(({ dequeue }) => dequeue.call));
   // An open dequeue may have taken any value, so a value that no response shows may still have left the queue.
   const allTold = simplified.every(({ operation }) => operation.f === "enqueue" || operation.return !== null);
   const after = new Map<Simplified, readonly Operation[]>();
   for (const { enqueue, dequeue } of passages) {
     if (dequeue === null && !allTold) continue;
-    const count = dequeue === null ? taken.length : firstNotBefore(taken, dequeue.call);
+    const count = dequeue === null ? taken.length : takenBefore(dequeue.call);
     const latestCall = latestCalls[count - 1];
     if (latestCall === undefined) continue;
     // Earlier values are already ordered transitively, so only the nearest ones need a constraint.
-    const nearest = taken.slice(firstNotBefore(taken, latestCall), count);
+    const nearest = taken.slice(takenBefore(latestCall), count);
     const untimed = nearest.filter((passage) => endOf(passage.enqueue.operation) >= enqueue.operation.call);
     if (untimed.length > 0) {
       after.set(
@@ -61,27 +62,10 @@ function passagesOf(simplified: readonly Simplified[]): readonly Passage[] {
   return passages;
 }
 
-function endOf(operation: Operation): number {
-  return operation.return ?? Number.POSITIVE_INFINITY;
-}
-
 function runningMaximum(values: readonly number[]): readonly number[] {
   let largest = Number.NEGATIVE_INFINITY;
   return values.map((value) => {
     largest = Math.max(largest, value);
     return largest;
   });
-}
-
-/** The position of the first value that was dequeued at this time or later, sorted by return. */
-function firstNotBefore(taken: readonly { readonly dequeue: Operation }[], time: number): number {
-  let low = 0;
-  let high = taken.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const passage = taken[middle];
-    if (passage !== undefined && endOf(passage.dequeue) < time) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

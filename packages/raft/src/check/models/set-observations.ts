@@ -10,7 +10,7 @@
  * once, hardly anything is left to search.
  */
 
-import type { Operation } from "../history.js";
+import { endOf, type Operation } from "../history.js";
 import { canonicalText } from "../values.js";
 import type { Simplified } from "./model.js";
 
@@ -38,16 +38,14 @@ function elementsOf(operations: readonly Operation[]): ReadonlyMap<string, Eleme
   const elements = new Map<string, Element>();
   for (const operation of operations) {
     if (operation.f === "read") continue;
-    const text = canonicalText(operation.input);
-    const element = elements.get(text) ?? {
+    const element = elements.getOrInsert(canonicalText(operation.input), {
       adds: [],
       removed: false,
       seenBefore: Number.POSITIVE_INFINITY,
       missedAfter: Number.NEGATIVE_INFINITY,
-    };
+    });
     if (operation.f === "add") element.adds.push(operation);
     if (operation.f === "remove") element.removed = true;
-    elements.set(text, element);
   }
   return elements;
 }
@@ -77,7 +75,7 @@ function simplifyOne(operation: Operation, elements: ReadonlyMap<string, Element
   }
   if (operation.f === "remove" || element.adds.length > 1) return operation;
   const call = element.removed ? operation.call : Math.max(operation.call, element.missedAfter);
-  const end = Math.min(operation.return ?? Number.POSITIVE_INFINITY, element.seenBefore);
+  const end = Math.min(endOf(operation), element.seenBefore);
   // The element was seen before it was added, or missed after it was seen. Leave it to the search to report the failure.
   if (end < call) return { ...operation, return: operation.return ?? operation.call };
   return { ...operation, call, return: end === Number.POSITIVE_INFINITY ? null : end };

@@ -59,11 +59,7 @@ function step(state: SetState, operation: Operation): SetState | null {
 }
 
 function numberOf(element: unknown, { numbers, texts }: Elements): number {
-  const text = canonicalText(element);
-  const known = numbers.get(text);
-  if (known !== undefined) return known;
-  numbers.set(text, texts.length);
-  return texts.push(text) - 1;
+  return numbers.getOrInsertComputed(canonicalText(element), (text) => texts.push(text) - 1);
 }
 
 function foundBy(operation: Operation, elements: Elements): string | null {
