@@ -7,6 +7,7 @@ import { checkBackupTarget } from "./platform/disk/paths.js";
 import { createClock, createDisk, createRandom, locateFile } from "./platform/index.js";
 import { checkFactory } from "./runtime/api/machine-factory.js";
 import { BOOLEAN, FUNCTION, numberFrom, objectOf, readOption, readOptions, STRING } from "./runtime/api/option-rules.js";
+import { promisedTask } from "./runtime/facade/promised.js";
 import type { BackupSummary } from "./runtime/group/snapshots/backup-file.js";
 import { type BackupProgress, readManifest, verifyGroups } from "./runtime/host/backups/manifest.js";
 import type { Disk, StateMachine } from "./runtime/index.js";
@@ -43,7 +44,7 @@ import type { NewCluster, NewClusterMade } from "./runtime/offline/source-state.
 import type { Fill } from "./runtime/process/backup-io.js";
 import { readBackup, writeBackup } from "./runtime/process/backup-io.js";
 import { type DataSample, sampleBackup } from "./runtime/process/data-sample.js";
-import { call, runTask, type Task } from "./runtime/task.js";
+import { asError, call, type Task } from "./runtime/task.js";
 
 export { Refusal } from "./runtime/api/refusal.js";
 export type { BackupSummary } from "./runtime/group/snapshots/backup-file.js";
@@ -74,17 +75,8 @@ function awaited<T>(start: () => Promise<T>): Task<T> {
   return call<T>((done) => {
     start().then(
       (result) => done(null, result),
-      (error: unknown) => done(error instanceof Error ? error : new Error(String(error)), null),
+      (error: unknown) => done(asError(error), null),
     );
-  });
-}
-
-function promised<T>(body: () => Task<T>): Promise<T> {
-  return new Promise((done, failed) => {
-    runTask(body, (error, result) => {
-      if (error !== null) failed(error);
-      else done(result as T);
-    });
   });
 }
 
@@ -102,14 +94,16 @@ export async function inspectDirectory(
   if (group !== undefined) readOption("group", STRING, group);
   const disk = createDisk(directory);
   const keeps = (index: number): boolean => entries !== null && index >= entries.from && index <= entries.to;
-  return promised(() => lookingAt(disk, () => scanDirectory(disk, keeps, group)));
+  return promisedTask(() => lookingAt(disk, () => scanDirectory(disk, keeps, group)));
 }
 
 /** Reads the start of the state in a backup or a data directory, so that a tool can recognize which state machine wrote it. */
 export async function sampleData(path: string): Promise<DataSample> {
   const { disk, name } = locateFile(path);
-  const sample = await promised(() => sampleBackup(disk, name));
-  return sample.chunk !== null || sample.commands.length > 0 ? sample : await promised(() => sampleDirectory(createDisk(path)));
+  const sample = await promisedTask(() => sampleBackup(disk, name));
+  return sample.chunk !== null || sample.commands.length > 0
+    ? sample
+    : await promisedTask(() => sampleDirectory(createDisk(path)));
 }
 
 /**
@@ -130,7 +124,7 @@ export async function backUpDirectory(
   const { disk, name } = locateFile(file);
   const takenAt = new Date().toISOString();
   const nonce = createRandom().nextUint32();
-  return promised(() =>
+  return promisedTask(() =>
     backUpOnDisk(observed(createDisk(directory), options), observed(disk, options), name, { uncommitted, takenAt, group, nonce }),
   );
 }
@@ -161,7 +155,7 @@ export async function writeBackupFile(
   };
   try {
     await checkBackupTarget(file);
-    return await promised(() => writeBackup(observed(disk, options), name, fill, createRandom().nextUint32()));
+    return await promisedTask(() => writeBackup(observed(disk, options), name, fill, createRandom().nextUint32()));
   } finally {
     // After a failure, the stream would otherwise keep its snapshot on the disk.
     await iterator.return?.();
@@ -171,7 +165,7 @@ export async function writeBackupFile(
 /** Durably renames a file within its folder. Resolves with false, and changes nothing, if `file` exists. */
 export function publishFile(temporary: string, file: string): Promise<boolean> {
   const { disk, name } = locateFile(file);
-  return promised(() => publish(disk, locateFile(temporary).name, name));
+  return promisedTask(() => publish(disk, locateFile(temporary).name, name));
 }
 
 /** Reads and verifies a backup. Rejects with a `Refusal` if the file is not a backup, or is damaged or incomplete. */
@@ -179,13 +173,13 @@ export async function checkBackup(file: string, options: ProgressOptions = {}): 
   checkPaths({ file });
   options = readOptions("checkBackup", PROGRESS, options);
   const { disk, name } = locateFile(file);
-  return promised(() => readBackup(observed(disk, options), name));
+  return promisedTask(() => readBackup(observed(disk, options), name));
 }
 
 /** @internal Verifies the directory that `host.backup` has written. Rejects with a `Refusal` if its manifest is not intact. */
 export function checkClusterBackup(directory: string, onProgress: (progress: BackupProgress) => void) {
   const disk = createDisk(directory);
-  return promised(function* () {
+  return promisedTask(function* () {
     const manifest = yield* readManifest(disk);
     const { cluster: clusterId, takenAt, groups } = manifest;
     const failures = yield* verifyGroups(disk, manifest, onProgress);
@@ -215,7 +209,7 @@ export async function restoreDirectory<Machine extends StateMachine>(
   const { disk, name } = locateFile(file);
   const ports = { clock: createClock(), random: createRandom() };
   const target = observed(createDisk(directory), options);
-  const made = await promised(() => restoreBackup(observed(disk, options), name, target, ports, cluster, rewrite));
+  const made = await promisedTask(() => restoreBackup(observed(disk, options), name, target, ports, cluster, rewrite));
   if (rewrite === undefined) await markAsIs(directory);
   return made;
 }
@@ -224,7 +218,7 @@ export async function restoreDirectory<Machine extends StateMachine>(
 export const AS_IS_FILE = "restored-as-is";
 
 function markAsIs(directory: string): Promise<void> {
-  return promised(() => replaceFile(createDisk(directory), AS_IS_FILE, EMPTY_BYTES));
+  return promisedTask(() => replaceFile(createDisk(directory), AS_IS_FILE, EMPTY_BYTES));
 }
 
 /**
@@ -244,7 +238,7 @@ export async function importDirectory(
   options = readOptions("importDirectory", PROGRESS, options);
   const ports = { clock: createClock(), random: createRandom() };
   const target = observed(createDisk(directory), options);
-  return promised(() => importState(target, ports, member, () => awaited(load), options.onProgress));
+  return promisedTask(() => importState(target, ports, member, () => awaited(load), options.onProgress));
 }
 
 /** Replays a backup into a new in-memory state machine. */
@@ -257,7 +251,7 @@ export async function loadBackup<Machine extends StateMachine>(
   checkFactory(stateMachine);
   options = readOptions("loadBackup", PROGRESS, options);
   const { disk, name } = locateFile(file);
-  return promised(() => loadFromBackup(observed(disk, options), name, stateMachine));
+  return promisedTask(() => loadFromBackup(observed(disk, options), name, stateMachine));
 }
 
 /** Replays what `backUpDirectory` would save into a new in-memory state machine. */
@@ -270,14 +264,14 @@ export async function loadDirectory<Machine extends StateMachine>(
   checkFactory(stateMachine);
   options = readOptions("loadDirectory", { ...PROGRESS, uncommitted: BOOLEAN }, options);
   const { uncommitted } = options;
-  return promised(() => loadFromDirectory(observed(createDisk(directory), options), stateMachine, { uncommitted }));
+  return promisedTask(() => loadFromDirectory(observed(createDisk(directory), options), stateMachine, { uncommitted }));
 }
 
 /** Reports what `recoverDirectory` would keep and lose, without modifying anything. */
 export async function planRecovery(directory: string, request: RecoveryRequest): Promise<RecoveryPlan> {
   checkPaths({ directory });
   request = readRecoveryRequest("planRecovery", request);
-  return promised(() => lookForRecovery(createDisk(directory), request));
+  return promisedTask(() => lookForRecovery(createDisk(directory), request));
 }
 
 /**
@@ -294,7 +288,7 @@ export async function recoverDirectory<Machine extends StateMachine>(
   request = readRecoveryRequest("recoverDirectory", request);
   checkRewrite(rewrite);
   const ports = { clock: createClock(), random: createRandom() };
-  const made = await promised(() => recoverOnDisk(createDisk(directory), createDisk(into), ports, request, rewrite));
+  const made = await promisedTask(() => recoverOnDisk(createDisk(directory), createDisk(into), ports, request, rewrite));
   if (rewrite === undefined) await markAsIs(into);
   return made;
 }

@@ -248,18 +248,16 @@ export class EventDelivery implements EventHandling {
       controller.abort();
     };
     outer.addEventListener("abort", abort);
-    let clearTimer = (): void => undefined;
-    const timedOut = new Promise<never>((_resolve, reject) => {
-      const timeOut = (): void => {
-        const error = new Error(`the handler did not finish within timeoutMs (${timeoutMs})`);
-        reject(error);
-        controller.abort(error);
-      };
-      clearTimer = this.#timing.setTimer(timeoutMs, timeOut, { ref: false });
-    });
+    const timedOut = Promise.withResolvers<never>();
+    const timeOut = (): void => {
+      const error = new Error(`the handler did not finish within timeoutMs (${timeoutMs})`);
+      timedOut.reject(error);
+      controller.abort(error);
+    };
+    const clearTimer = this.#timing.setTimer(timeoutMs, timeOut, { ref: false });
     try {
       // Without a scope for each handler, the next one would see what this one sets with `enterWith`.
-      await Promise.race([timedOut, detached(() => this.#timing.asHandler(finished, () => body(controller.signal)))]);
+      await Promise.race([timedOut.promise, detached(() => this.#timing.asHandler(finished, () => body(controller.signal)))]);
     } finally {
       finished();
       clearTimer();

@@ -95,15 +95,11 @@ class Copier {
       return { size: Array.isArray(collection) ? collection.length : collection.size, entries: collection.entries() };
     }
     const keys = this.#keys.getOrInsertComputed(container, Object.keys);
-    return { size: keys.length, entries: entriesAt(container, keys) };
+    return { size: keys.length, entries: keys.values().map((key) => [key, Reflect.get(container, key)]) };
   }
 
   #omitted(mark: string): string {
     this.isComplete = false;
     return mark;
   }
-}
-
-function* entriesAt(object: object, keys: readonly string[]): Generator<readonly [string, unknown]> {
-  for (const key of keys) yield [key, Reflect.get(object, key)];
 }

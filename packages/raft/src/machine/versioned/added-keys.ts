@@ -17,8 +17,7 @@ export function keysAddedTo(root: object, migrations: readonly Migration[]): Rea
   if (kindOf(root) !== "object") return null;
   const added = new Set<PropertyKey>();
   for (const migration of migrations) {
-    if (!probed.has(migration)) probed.set(migration, probe(migration));
-    const keys = probed.get(migration) ?? null;
+    const keys = probed.getOrInsertComputed(migration, probe);
     if (keys === null || keys.some((key) => key in root)) return null;
     for (const key of keys) added.add(key);
   }

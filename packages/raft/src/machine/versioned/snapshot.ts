@@ -79,16 +79,12 @@ export function writeSnapshot(
     listRecords(RECORD.timers, Array.from(timers.items.values()), writeItem),
     listRecords(RECORD.events, Array.from(events.items.values()), writeItem),
     listRecords(RECORD.keys, keys.all(), writeKey),
-    partRecords([...parts]),
-    state === null ? [record(RECORD.end, new Uint8Array(0))] : stateRecords(codec, state, false),
+    [...parts].values().map((part) => record(RECORD.part, part)),
+    state === null ? [record(RECORD.end, EMPTY)] : stateRecords(codec, state, false),
   ];
   return (function* () {
     for (const some of records) for (const each of some) yield* each.length > CHUNK_BYTES ? cut(each) : [each];
   })();
-}
-
-function* partRecords(parts: readonly Uint8Array[]): Generator<Uint8Array, void> {
-  for (const part of parts) yield record(RECORD.part, part);
 }
 
 function writeItem(writer: ByteWriter, { id, at, stamp, message }: Item): void {
@@ -139,7 +135,7 @@ export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: 
   yield record(RECORD.root, isChecked ? roundTrip(codec, root, "state").bytes : codec.encode(root));
   if (copy === TOO_LARGE) yield* sliceRecords(capture.root, [], "state");
   capture.release();
-  yield record(RECORD.end, new Uint8Array(0));
+  yield record(RECORD.end, EMPTY);
 }
 
 /** Reads a snapshot or a state, from chunks of any size. */

@@ -7,8 +7,7 @@ export class ControlCall<Reply extends ControlReply = ControlReply> {
   readonly #write: (json: string) => boolean;
   readonly #ended = new AbortController();
   /** Null unless the send buffer is full. */
-  #drained: Promise<void> | null = null;
-  #resolveDrained = (): void => undefined;
+  #drained: PromiseWithResolvers<void> | null = null;
 
   /** `write` returns false if the send buffer is full. */
   constructor(write: (json: string) => boolean) {
@@ -22,10 +21,8 @@ export class ControlCall<Reply extends ControlReply = ControlReply> {
   /** Resolves when there is space for the next reply. */
   async send(reply: Reply): Promise<void> {
     if (this.signal.aborted || this.#write(JSON.stringify(reply))) return;
-    this.#drained ??= new Promise((resolve) => {
-      this.#resolveDrained = resolve;
-    });
-    await this.#drained;
+    this.#drained ??= Promise.withResolvers();
+    await this.#drained.promise;
   }
 
   /** For replies that the next one supersedes. They are dropped while the client is not reading. */
@@ -41,8 +38,8 @@ export class ControlCall<Reply extends ControlReply = ControlReply> {
   }
 
   drained(): void {
+    this.#drained?.resolve();
     this.#drained = null;
-    this.#resolveDrained();
   }
 
   ended(): void {

@@ -215,6 +215,14 @@ export function createDisk(directory: string): Disk {
     if (error !== null) callback(error, null);
     return error !== null;
   };
+  /** Runs a rename or a removal. An error names the last path. */
+  const changeName = (name: "rename" | "unlink" | "rmdir", paths: [string] | [string, string], callback: DiskCallback): void => {
+    if (isRefused(callback)) return;
+    const attempt = (done: fs.NoParamCallback): void => fileCalls.run(name, paths, done);
+    const done = ended(name, paths[1] ?? paths[0], callback);
+    if (process.platform === "win32") retryWhileInUse(attempt, done);
+    else attempt(done);
+  };
   let waitsForDescriptors = false;
   /** The number of operations that are waiting for a descriptor. */
   let starved = 0;
@@ -265,18 +273,9 @@ export function createDisk(directory: string): Disk {
       const make = (done: Done): void => createDurably(at(path), done);
       withDescriptor(() => !isRefused(callback), make, ended("mkdir", at(path), callback));
     },
-    rename(from, to, callback) {
-      if (isRefused(callback)) return;
-      changeName((done) => fileCalls.run("rename", [at(from), at(to)], done), ended("rename", at(to), callback));
-    },
-    remove(path, callback) {
-      if (isRefused(callback)) return;
-      changeName((done) => fileCalls.run("unlink", [at(path)], done), ended("unlink", at(path), callback));
-    },
-    removeDirectory(path, callback) {
-      if (isRefused(callback)) return;
-      changeName((done) => fileCalls.run("rmdir", [at(path)], done), ended("rmdir", at(path), callback));
-    },
+    rename: (from, to, callback) => changeName("rename", [at(from), at(to)], callback),
+    remove: (path, callback) => changeName("unlink", [at(path)], callback),
+    removeDirectory: (path, callback) => changeName("rmdir", [at(path)], callback),
     syncDirectory(path, callback) {
       const sync = (done: Done): void => syncFolder(at(path), done);
       withDescriptor(() => !isRefused(callback), sync, ended("fsync", at(path), callback));
@@ -312,12 +311,6 @@ export function locateFile(file: string): { readonly disk: Disk; readonly name: 
   const at = (name: string): string => join(dirname(path), name);
   const link: Disk["link"] = (from, to, callback) => fileCalls.run("link", [at(from), at(to)], ended("link", at(to), callback));
   return { disk: { ...createDisk(dirname(path)), link }, name: basename(path) };
-}
-
-/** Runs a rename or a removal. */
-function changeName(attempt: (done: fs.NoParamCallback) => void, done: fs.NoParamCallback): void {
-  if (process.platform === "win32") retryWhileInUse(attempt, done);
-  else attempt(done);
 }
 
 function syncFolder(path: string, done: (error: SystemError | null) => void): void {

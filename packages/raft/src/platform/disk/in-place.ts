@@ -1,13 +1,14 @@
 /** Recovery in place (runtime/offline/in-place.ts) on Node's file system, with promises. */
 import { existsSync, rm, stat } from "node:fs";
 import { join } from "node:path";
+import { promisedTask } from "../../runtime/facade/promised.js";
 import type { Owner } from "../../runtime/log/owner-block.js";
 import * as inPlace from "../../runtime/offline/in-place.js";
 import { PREPARED, type ServerStatus } from "../../runtime/offline/in-place-decisions.js";
 import { planRecovery, type RecoveryMade, type RecoveryPlan, type RecoveryRequest } from "../../runtime/offline/recover.js";
 import type { StateRewrite } from "../../runtime/offline/rewrite.js";
 import type { ScannedDirectory } from "../../runtime/offline/scan-directory.js";
-import { call, perform, runTask, type Task } from "../../runtime/task.js";
+import { call, perform } from "../../runtime/task.js";
 import { createClock } from "../clock.js";
 import { createRandom } from "../random.js";
 import { createDisk, diskError } from "./disk.js";
@@ -17,7 +18,7 @@ export async function planRecoveryInPlace(
   directory: string,
   requestFor: (found: ScannedDirectory) => RecoveryRequest,
 ): Promise<{ readonly request: RecoveryRequest; readonly plan: RecoveryPlan; readonly member: Owner }> {
-  const found = await promised(() => inPlace.scanForRecovery(createDisk(directory)));
+  const found = await promisedTask(() => inPlace.scanForRecovery(createDisk(directory)));
   const request = requestFor(found);
   // There is no plan for a directory without an owner.
   return { request, plan: planRecovery(found, request), member: found.owner as Owner };
@@ -25,13 +26,13 @@ export async function planRecoveryInPlace(
 
 /** Rejects, and cancels an earlier preparation, if a server shows that the member's cluster works. */
 export function checkLeaderless(directory: string, member: Owner, statuses: readonly ServerStatus[]): Promise<void> {
-  return promised(() => inPlace.checkLeaderless(createDisk(directory), member, statuses));
+  return promisedTask(() => inPlace.checkLeaderless(createDisk(directory), member, statuses));
 }
 
 /** Writes the new member for `finishRecovery`. A replica may be running in the directory. */
 export function prepareRecovery(directory: string, request: RecoveryRequest, rewrite?: StateRewrite): Promise<RecoveryMade> {
   const ports = { clock: createClock(), random: createRandom() };
-  return promised(() => inPlace.prepareRecovery(createTreeDisk(directory), ports, request, rewrite));
+  return promisedTask(() => inPlace.prepareRecovery(createTreeDisk(directory), ports, request, rewrite));
 }
 
 /**
@@ -46,7 +47,7 @@ export async function finishRecovery(
 ): Promise<inPlace.RecoveryOutcome> {
   if (!existsSync(join(directory, PREPARED))) return null;
   const disk = createTreeDisk(directory);
-  return await promised(function* () {
+  return await promisedTask(function* () {
     yield* perform((done) => disk.lock(done));
     try {
       return yield* inPlace.finishRecovery(disk, previous, () => call(findObstacle));
@@ -69,10 +70,4 @@ function createTreeDisk(directory: string): inPlace.TreeDisk {
         error === null ? done(null, Date.now() - stats.mtimeMs) : done(diskError(error, "stat", at(path)), null),
       ),
   };
-}
-
-function promised<T>(body: () => Task<T>): Promise<T> {
-  return new Promise((resolve, reject) =>
-    runTask(body, (error, result) => (error === null ? resolve(result as T) : reject(error))),
-  );
 }

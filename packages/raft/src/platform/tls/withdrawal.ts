@@ -44,11 +44,9 @@ export class VerifiedConnections {
     for (const [socket, verified] of this.#open) {
       const before = verified.authorities;
       verified.authorities = authorities;
-      if (!hasLostCa.has(before)) hasLostCa.set(before, !before.every((each) => isAmong(each, authorities)));
-      if (hasLostCa.get(before) === false) continue;
+      if (!hasLostCa.getOrInsertComputed(before, () => !before.every((each) => isAmong(each, authorities)))) continue;
       const key = Buffer.concat(verified.chain).toString("latin1");
-      if (!verdicts.has(key)) verdicts.set(key, leadsTo(verified.chain, authorities));
-      if (verdicts.get(key) === false) this.#close(socket);
+      if (!verdicts.getOrInsertComputed(key, () => leadsTo(verified.chain, authorities))) this.#close(socket);
       if (performance.now() - resumedAt < MAX_BUSY_MS) continue;
       await new Promise<void>((resolve) => setImmediate(resolve));
       resumedAt = performance.now();

@@ -36,7 +36,6 @@ const LEADER_PROBES_PER_TIMEOUT = 16;
 export interface MemberParts {
   readonly group: Group;
   readonly running: StartedGroup<StateMachine>;
-  readonly clusterId: string;
   readonly cluster: ClusterSeed;
   readonly policy: MembershipPolicy;
   readonly neighbors: Neighbors;
@@ -90,14 +89,14 @@ export class Member {
 
   /** Handles a probe from another replica. Returns the verdict on it if this node is its leader. */
   handleReport(from: Report): Verdict | null {
-    const { neighbors, clusterId, running } = this.#parts;
+    const { neighbors, cluster, running } = this.#parts;
     const id = idOf(from);
     const isListed = running.raft.configuration.members.some((member) => member.id === id && member.address === from.address);
     if (from.cluster !== null && !isListed) {
       neighbors.mention(from.address);
       if (running.raft.role === "leader" && !this.#hasResponded(from)) neighbors.refresh(from.address, this.#electionMicros / 10);
     }
-    if (from.cluster?.id !== clusterId) return null;
+    if (from.cluster?.id !== cluster.id) return null;
     // A copy that shuts down must not cost its original the vote.
     if (from.isLeaving && isListed) {
       this.#autopilot.noteLeaving(id);
@@ -187,10 +186,10 @@ export class Member {
 
   /** The replicas of this cluster that have responded at the address that they give for themselves. */
   get #candidates(): readonly MemberRecord[] {
-    const { neighbors, clusterId } = this.#parts;
+    const { neighbors, cluster } = this.#parts;
     return [...neighbors.reports]
-      .filter(([address, report]) => report.address === address && report.cluster?.id === clusterId && !report.isLeaving)
-      .filter(([, report]) => !haveCollidingIds(report.cluster, this.#parts.cluster) && report.details?.isRelocating !== true)
+      .filter(([address, report]) => report.address === address && report.cluster?.id === cluster.id && !report.isLeaving)
+      .filter(([, report]) => !haveCollidingIds(report.cluster, cluster) && report.details?.isRelocating !== true)
       .map(([address, report]) => ({ id: idOf(report), name: report.name, address }))
       .sort((one, other) => (one.address < other.address ? -1 : 1));
   }
@@ -281,7 +280,7 @@ export class Member {
 
   #isForeign({ cluster }: Report): boolean {
     if (haveCollidingIds(cluster, this.#parts.cluster)) return true;
-    return cluster !== null && cluster.id !== this.#parts.clusterId;
+    return cluster !== null && cluster.id !== this.#parts.cluster.id;
   }
 
   /** Conditions that need an operator although the cluster may be serving. Mostly the leader knows of them. */

@@ -397,7 +397,6 @@ export class ReplicaHost<Machine extends StateMachine> {
       this.#member = new Member({
         group: node,
         running: node.running,
-        clusterId: cluster.id,
         cluster,
         policy,
         neighbors: this.#neighbors,

@@ -1,9 +1,10 @@
-/** Turns the callback-based requests of a node into promises. */
+/** Turns tasks, and the callback-based requests of a node, into promises. */
 import { RaftError } from "../api/errors.js";
 import type { AbortSignalLike } from "../api/node.js";
 import type { Group } from "../group/group.js";
 import { type GiveUp, notExecuted, type Settle, unexplained } from "../group/outcomes.js";
 import { contextsOf } from "../ports.js";
+import { runTask, type Task } from "../task.js";
 
 export type Submit<T> = (settle: Settle<T | Promise<T>>) => GiveUp | null;
 
@@ -74,4 +75,10 @@ export function rejecting<Arguments extends readonly unknown[], Result>(
       return Promise.reject(error);
     }
   };
+}
+
+export function promisedTask<T>(body: () => Task<T>): Promise<T> {
+  return new Promise((resolve, reject) =>
+    runTask(body, (error, result) => (error === null ? resolve(result as T) : reject(error))),
+  );
 }

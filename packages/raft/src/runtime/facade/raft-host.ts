@@ -390,11 +390,8 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
     onMistake?.(message);
   };
 
-  const apiOf = ({ node }: Pick<HostedGroup<Machine>, "node">): RaftNode<Machine> => {
-    const api = nodes.get(node) ?? wrappers.node(nodeApiWith(node, guardedChanges(host.placer, node)));
-    nodes.set(node, api);
-    return api;
-  };
+  const apiOf = ({ node }: Pick<HostedGroup<Machine>, "node">): RaftNode<Machine> =>
+    nodes.getOrInsertComputed(node, () => wrappers.node(nodeApiWith(node, guardedChanges(host.placer, node))));
 
   function close(options?: CloseOptions): Promise<void> {
     const { handOver = true } = optionsOf("close", options);

@@ -10,15 +10,14 @@ import {
   BackupWriter,
   type SavedState,
 } from "../group/snapshots/backup-file.js";
-import { readGroupFile } from "../host/lifecycle/group-files.js";
 import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
-import { type Disk, DiskError, type Ports } from "../ports.js";
+import type { Disk, Ports } from "../ports.js";
 import { type Fill, forEachChunk, readBackup, writeBackup } from "../process/backup-io.js";
 import type { Task } from "../task.js";
 import { createFresh, lockedFresh, type SourceState } from "./fresh-directory.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
-import { lookingAt, newestIntact, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
+import { intactGroupFile, lookingAt, newestIntact, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 import {
   checkNotSwapping,
   checkSource,
@@ -96,18 +95,8 @@ export function* stateInDirectory(
   if (owner === null) throw new Refusal(`${disk.location} contains no node data: there is nothing to back up`);
   const leftOut = endOf(found) > state.last.index ? { first: state.last.index + 1, last: endOf(found) } : null;
   const warning = yield* warningOfStaleCopy(disk, found);
-  const kind = found.group === GROUP ? undefined : yield* kindIn(disk, found.group);
+  const kind = found.group === GROUP ? undefined : (yield* intactGroupFile(disk, found.group))?.record.kind;
   return { owner, state, kind, leftOut, ...(warning === null ? {} : { warning }) };
-}
-
-/** A damaged file must not prevent a backup. */
-function* kindIn(disk: Disk, group: number): Task<string | undefined> {
-  try {
-    return (yield* readGroupFile(disk, group)).record.kind;
-  } catch (error) {
-    if (error instanceof DiskError) throw error;
-    return undefined;
-  }
 }
 
 /**
@@ -189,12 +178,10 @@ export function* stateInBackup(
 
 /** Streams the snapshot body by reading an already verified backup a second time. */
 function* bodyIn(source: Disk, path: string, each: (bytes: Uint8Array) => Task<void>): Task<void> {
-  let chunks: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   const reader = new BackupReader({ snapshot: (chunk) => chunks.push(chunk.slice()) });
   yield* forEachChunk(source, path, function* (bytes) {
     reader.push(bytes);
-    const ready = chunks;
-    chunks = [];
-    for (const chunk of ready) yield* each(chunk);
+    for (const chunk of chunks.splice(0)) yield* each(chunk);
   });
 }

@@ -167,17 +167,22 @@ function* scanGroupFiles(disk: Disk, damaged: Damaged) {
   const tombstones = new Map<number, StoredTombstone | null>();
   const names = new Map<number, string>();
   for (const id of yield* listGroups(disk)) {
-    try {
-      const { record, tombstone } = yield* readGroupFile(disk, id);
-      names.set(id, record.name);
-      tombstones.set(id, tombstone);
-    } catch (error) {
-      if (error instanceof DiskError) throw error;
-      names.set(id, `#${id}`);
-      damaged(`${folderOf(id)}.group`, `the group's name cannot be read, so it is listed as "#${id}"`);
-    }
+    const file = yield* intactGroupFile(disk, id);
+    names.set(id, file?.record.name ?? `#${id}`);
+    if (file !== null) tombstones.set(id, file.tombstone);
+    else damaged(`${folderOf(id)}.group`, `the group's name cannot be read, so it is listed as "#${id}"`);
   }
   return { names, tombstones };
+}
+
+/** Returns null for a damaged file, which must prevent neither a scan nor a backup. */
+export function* intactGroupFile(disk: Disk, group: number) {
+  try {
+    return yield* readGroupFile(disk, group);
+  } catch (error) {
+    if (error instanceof DiskError) throw error;
+    return null;
+  }
 }
 
 /** Checks one group's snapshots against its log. */

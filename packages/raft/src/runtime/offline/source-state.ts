@@ -14,13 +14,13 @@ import { hasStandIn } from "../host/list/stand-in.js";
 import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
 import { listFolder } from "../log/read.js";
-import { memberId } from "../member-id.js";
+import { memberId, newIncarnation } from "../member-id.js";
 import { type Disk, DiskError, type Random } from "../ports.js";
 import { readBlock } from "../process/block.js";
 import type { Task } from "../task.js";
 import type { SourceState } from "./fresh-directory.js";
 import { PREPARED, SWAP_MARKER } from "./in-place-decisions.js";
-import { newestIntact, type ScannedDirectory } from "./scan-directory.js";
+import { intactGroupFile, newestIntact, type ScannedDirectory } from "./scan-directory.js";
 
 /** Describes the single-member cluster that a restore or recovery creates. */
 export interface NewCluster {
@@ -52,7 +52,7 @@ export function idOfNewCluster({ name, token, leases, electionTimeoutMs }: NewCl
 }
 
 export function newOwner(cluster: NewCluster, random: Random): Owner {
-  const incarnation = (BigInt(random.nextUint32()) << 32n) | BigInt(random.nextUint32());
+  const incarnation = newIncarnation(random);
   return { clusterId: idOfNewCluster(cluster), name: cluster.name, incarnation };
 }
 
@@ -94,16 +94,11 @@ export function* warningOfStaleCopy(disk: Disk, found: ScannedDirectory): Task<s
   return `${location} belongs to a former member of this group, so its copy lacks everything that was written since the group moved away: back up a current member instead, if there is one`;
 }
 
-/** A damaged file must not prevent a backup. */
 function* isFormerMember(disk: Disk, found: ScannedDirectory): Task<boolean> {
-  try {
-    const { closedWith, tombstone } = yield* readGroupFile(disk, found.group);
-    const end = endOf(found) > found.last.index ? baseOf(found) : found.last;
-    return closedWith !== null || (tombstone !== null && isBehind(end, tombstone.last));
-  } catch (error) {
-    if (error instanceof DiskError) throw error;
-    return false;
-  }
+  const file = yield* intactGroupFile(disk, found.group);
+  if (file === null) return false;
+  const end = endOf(found) > found.last.index ? baseOf(found) : found.last;
+  return file.closedWith !== null || (file.tombstone !== null && isBehind(end, file.tombstone.last));
 }
 
 /**
