@@ -340,14 +340,11 @@ async function setUpReplacement() {
 
 type Call = NodeClient["call"];
 
-/** Passes the command's calls through `intercept`. A host of release 0.12.0 differs only in not offering to replace learners. */
-function interceptCalls(release: string, intercept: (method: string, send: () => Promise<unknown>) => Promise<unknown>): void {
+/** Passes the command's calls through `intercept`. */
+function interceptCalls(intercept: (method: string, send: () => Promise<unknown>) => Promise<unknown>): void {
   const call: Call = Reflect.get(NodeClient.prototype, "call");
-  const spy = vi.spyOn(NodeClient.prototype, "call").mockImplementation(async function (this: NodeClient, ...args) {
-    const result = await intercept(args[0].method, () => call.apply(this, args));
-    return release === "0.12.0" && args[0].method === "describe"
-      ? { ...(result as object), replacesLearners: undefined }
-      : result;
+  const spy = vi.spyOn(NodeClient.prototype, "call").mockImplementation(function (this: NodeClient, ...args) {
+    return intercept(args[0].method, () => call.apply(this, args));
   });
   onTestFinished(() => spy.mockRestore());
 }
@@ -356,7 +353,7 @@ test("concurrent replacements add one member to each group", async () => {
   const { group, replace } = await setUpReplacement();
   // Both commands plan both groups before any change is sent.
   let planned = 0;
-  interceptCalls("this release", async (method, send) => {
+  interceptCalls(async (method, send) => {
     if (method === "describe") return send();
     planned += 1;
     await until(
@@ -378,20 +375,13 @@ test("concurrent replacements add one member to each group", async () => {
 test("a learner is replaced in one request, so an interruption cannot leave two", async () => {
   const { group, replace } = await setUpReplacement();
   const changes: string[] = [];
-  interceptCalls("this release", (method, send) => {
+  interceptCalls((method, send) => {
     if (method !== "describe") changes.push(method);
     return send();
   });
   expect(await replace("c")).toBe("0 replaced c in 2 of 2 local groups (moved 1 to d, 1 to e)");
   expect(changes).toEqual(["replace", "replace"]);
   expect(group("learning").status()).toMatchObject({ voters: ["a", "b"], learners: [expect.stringMatching(/^[de]$/)] });
-});
-
-test("a host of release 0.12.0 is not asked to replace a learner, which it would only remove", async () => {
-  const { group, replace } = await setUpReplacement();
-  interceptCalls("0.12.0", (_method, send) => send());
-  expect(await replace("a", "d")).toMatch(/^1 replaced c with d in 1 of 2 local groups\n.*learning: .*upgrade it first$/);
-  expect(group("learning").status().learners).toEqual(["c"]);
 });
 
 test("a learner is only removed from a group that already has the new host", async () => {

@@ -92,13 +92,10 @@ export class GroupReplacement {
     return null;
   }
 
-  async #replace({ status: { members, configuration }, replacesLearners }: Description): Promise<Outcome> {
+  async #replace({ status: { members, configuration } }: Description): Promise<Outcome> {
     const { old, given, lost } = this.#evacuation;
     const leaving = members.find(({ name }) => name === old);
     if (leaving === undefined) return { kind: "changed", how: "meanwhile" };
-    // Such a host would remove the learner without adding the new one.
-    if (!leaving.voter && replacesLearners !== true)
-      return notChanged("this host runs release 0.12.0 or earlier, which cannot replace a learner: upgrade it first");
     const chosen = given ?? this.#spares.take([...members.map(({ name }) => name), ...lost]);
     if (chosen === undefined)
       return notChanged(

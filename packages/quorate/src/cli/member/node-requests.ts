@@ -9,7 +9,7 @@ import type { NewHost } from "./new-hosts.js";
 import type { MemberRequests } from "./requests.js";
 
 export interface NodeChangeOptions extends Pick<ChangeOptions, "expectedIndex" | "force"> {
-  /** A learner that a removal adds in the same configuration change. The node must report `replacesLearners`. */
+  /** A learner that a removal adds in the same configuration change. */
   readonly newLearner?: NewHost;
 }
 

@@ -37,5 +37,5 @@ async function purgeStore({ directory, timeoutMs }: PurgeSettings): Promise<Purg
   const { status, body } = await httpRequest(directory, `${PURGE_PATH}?timeoutMs=${timeoutMs}`, "{}", settings);
   const content = await text(body);
   if (status === 200) return JSON.parse(content) as PurgeResult;
-  throw new CommandFailure(status === 404 ? `the store in ${directory} runs a release that cannot purge: upgrade it` : content);
+  throw new CommandFailure(content);
 }

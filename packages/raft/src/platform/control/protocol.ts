@@ -81,7 +81,7 @@ export interface Description {
   readonly status: NodeStatus;
   /** Absent unless the members use certificates. */
   readonly peerTls?: { readonly optional: boolean } | undefined;
-  /** Whether `replace` accepts `addLearners`. Releases up to 0.12.0 would ignore that list. */
+  /** The `quorate` command of 0.14.0 refuses to replace a learner without this. */
   readonly replacesLearners?: true;
   /** The messages of a replica's alarms. */
   readonly alarms?: readonly string[];
