@@ -4,7 +4,7 @@ import { getHeapStatistics } from "node:v8";
 import { HISTORY_FORMATS, MODEL_NAMES } from "@quorate/raft/check";
 import type { Command } from "commander";
 import { addAuth, addResetPassword } from "./auth/commands.js";
-import { addConnection, type ConnectionArgs, connectionOf } from "./calls/connection.js";
+import { addConnection, type CallArgs, connectionOf } from "./calls/connection.js";
 import { type CheckArgs, checkSettings } from "./check/settings.js";
 import { addConsole } from "./console/commands.js";
 import type { DevArgs } from "./dev/plan.js";
@@ -105,7 +105,7 @@ function addStatus(program: Command, actions: Actions, ended: (code: ExitCode) =
     .option("--timeout-ms <n>", "the timeout for each endpoint", "3000")
     .option("--group <name>", "on a host: show this group instead of a summary of all")
     .option("--json", "print one line of JSON")
-    .action(async (args: ConnectionArgs & { readonly timeoutMs: string; readonly json?: true }) => {
+    .action(async (args: CallArgs) => {
       const timeoutMs = parseWhole("--timeout-ms", args.timeoutMs, 1, 600_000);
       ended(await actions.status({ ...connectionOf(args), timeoutMs, json: args.json === true }));
     });

@@ -1,8 +1,7 @@
 /** `quorate user`, `role` and `auth`, with the names and options of etcdctl. */
 import type { Command } from "commander";
-import { addConnection, type ConnectionArgs, connectionOf } from "../calls/connection.js";
+import { addCallOptions, type CallArgs, callSettings } from "../calls/connection.js";
 import { notes } from "../parsing/help-notes.js";
-import { parseWhole } from "../parsing/values.js";
 import {
   type AuthCommand,
   type AuthSettings,
@@ -17,12 +16,7 @@ import {
   userPasswd,
 } from "./settings.js";
 
-interface SharedArgs extends ConnectionArgs {
-  readonly timeoutMs: string;
-  readonly json?: true;
-}
-
-type Ask = (command: AuthCommand, args: SharedArgs) => Promise<void>;
+type Ask = (command: AuthCommand, args: CallArgs) => Promise<void>;
 
 const AUTH_HELP = `
 Create the root user, and then enable authentication:
@@ -40,13 +34,7 @@ Let a user read and write the keys that start with app/:
 `;
 
 export function addAuth(program: Command, take: (settings: AuthSettings) => Promise<void>): void {
-  const ask: Ask = (command, args) =>
-    take({
-      ...connectionOf(args),
-      timeoutMs: parseWhole("--timeout-ms", args.timeoutMs, 1, 3_600_000),
-      json: args.json === true,
-      command,
-    });
+  const ask: Ask = (command, args) => take({ ...callSettings(args), command });
   const group = (name: string, description: string): Command => program.command(name).description(description).helpCommand(false);
   const user = group("user", "List or change the users.");
   const role = group("role", "List or change the roles and their permissions.").addHelpText("after", notes(ROLE_HELP));
@@ -54,10 +42,7 @@ export function addAuth(program: Command, take: (settings: AuthSettings) => Prom
   addUserCommands(user, ask);
   addRoleCommands(role, ask);
   addAuthCommands(auth, ask);
-  for (const command of [user, role, auth].flatMap(({ commands }) => commands))
-    addConnection(command)
-      .option("--timeout-ms <n>", "how long to wait for a response", "5000")
-      .option("--json", "print one line of JSON");
+  for (const command of [user, role, auth].flatMap(({ commands }) => commands)) addCallOptions(command);
 }
 
 export function addResetPassword(program: Command, take: (settings: ResetPasswordSettings) => Promise<void>): void {
@@ -78,20 +63,20 @@ function addUserCommands(parent: Command, ask: Ask): void {
   const sub = (usage: string, description: string): Command => parent.command(usage).description(description);
   withNewPassword(sub("add <name[:password]>", "Create a user."))
     .option("--no-password", "create a user who can only authenticate with a client certificate")
-    .action((user: string, args: NewPasswordArgs & SharedArgs) => ask(userAdd(user, args), args));
-  sub("delete <name>", "Delete a user.").action((user: string, args: SharedArgs) =>
+    .action((user: string, args: NewPasswordArgs & CallArgs) => ask(userAdd(user, args), args));
+  sub("delete <name>", "Delete a user.").action((user: string, args: CallArgs) =>
     ask({ kind: "userDelete", user: nameOf("user", user) }, args),
   );
   sub("get <name>", "Show a user's roles.")
     .option("--detail", "also show the permissions of each role")
-    .action((user: string, args: SharedArgs & { readonly detail?: true }) =>
+    .action((user: string, args: CallArgs & { readonly detail?: true }) =>
       ask({ kind: "userGet", user: nameOf("user", user), detail: args.detail === true }, args),
     );
-  sub("list", "List the users.").action((args: SharedArgs) => ask({ kind: "userList" }, args));
-  withNewPassword(sub("passwd <name>", "Change a user's password.")).action((user: string, args: NewPasswordArgs & SharedArgs) =>
+  sub("list", "List the users.").action((args: CallArgs) => ask({ kind: "userList" }, args));
+  withNewPassword(sub("passwd <name>", "Change a user's password.")).action((user: string, args: NewPasswordArgs & CallArgs) =>
     ask(userPasswd(user, args), args),
   );
-  const withRole = (kind: "grantRole" | "revokeRole") => (user: string, role: string, args: SharedArgs) =>
+  const withRole = (kind: "grantRole" | "revokeRole") => (user: string, role: string, args: CallArgs) =>
     ask({ kind, user: nameOf("user", user), role: nameOf("role", role) }, args);
   sub("grant-role <user> <role>", "Grant a role to a user.").action(withRole("grantRole"));
   sub("revoke-role <user> <role>", "Revoke a role from a user.").action(withRole("revokeRole"));
@@ -108,17 +93,17 @@ function withRange(command: Command): Command {
 
 function addRoleCommands(parent: Command, ask: Ask): void {
   const sub = (usage: string, description: string): Command => parent.command(usage).description(description);
-  const named = (kind: "roleAdd" | "roleDelete" | "roleGet") => (role: string, args: SharedArgs) =>
+  const named = (kind: "roleAdd" | "roleDelete" | "roleGet") => (role: string, args: CallArgs) =>
     ask({ kind, role: nameOf("role", role) }, args);
   sub("add <name>", "Create a role.").action(named("roleAdd"));
   sub("delete <name>", "Delete a role, and revoke it from all users.").action(named("roleDelete"));
   sub("get <name>", "Show a role's permissions.").action(named("roleGet"));
-  sub("list", "List the roles.").action((args: SharedArgs) => ask({ kind: "roleList" }, args));
+  sub("list", "List the roles.").action((args: CallArgs) => ask({ kind: "roleList" }, args));
   withRange(
     sub("grant-permission", "Grant a role access to a key or a range of keys.")
       .argument("<role>")
       .argument("<type>", "read, write or readwrite"),
-  ).action((role: string, type: string, key: string, end: string | undefined, args: PermissionArgs & SharedArgs) =>
+  ).action((role: string, type: string, key: string, end: string | undefined, args: PermissionArgs & CallArgs) =>
     ask(
       { kind: "grantPermission", role: nameOf("role", role), type: accessTypeOf(type), ranges: rangesOf(key, end, args) },
       args,
@@ -126,7 +111,7 @@ function addRoleCommands(parent: Command, ask: Ask): void {
   );
   withRange(
     sub("revoke-permission", "Revoke a permission. Specify the range exactly as it was granted.").argument("<role>"),
-  ).action((role: string, key: string, end: string | undefined, args: PermissionArgs & SharedArgs) =>
+  ).action((role: string, key: string, end: string | undefined, args: PermissionArgs & CallArgs) =>
     ask({ kind: "revokePermission", role: nameOf("role", role), ranges: rangesOf(key, end, args) }, args),
   );
 }
@@ -136,7 +121,7 @@ function addAuthCommands(parent: Command, ask: Ask): void {
     parent
       .command(kind)
       .description(description)
-      .action((args: SharedArgs) => ask({ kind }, args));
+      .action((args: CallArgs) => ask({ kind }, args));
   sub("enable", "Enable authentication. The user root must exist, and is granted the root role if necessary.");
   sub(
     "disable",

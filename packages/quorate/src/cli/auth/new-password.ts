@@ -1,5 +1,6 @@
 /** Obtains the password that `quorate user add` or `user passwd` sets. */
 import { usage } from "../failure.js";
+import { readInput } from "../sources/standard-input.js";
 import { decodeText } from "../sources/text-file.js";
 import { type AskPassword, passwordIn, readPasswordFile } from "./login-options.js";
 import type { NewPassword } from "./settings.js";
@@ -26,7 +27,10 @@ async function read(user: string, source: NewPassword, { askPassword, standardIn
   if (source.from === "argument") return source.text;
   if (source.from === "file") return await readPasswordFile("--new-password-file", source.path);
   if (source.from === "standardInput") {
-    const text = decodeText(await readSome(standardInput), (problem) => usage(`standard input ${problem}`));
+    const tooLong = (): Error => usage("standard input is too long: it must contain only the password");
+    const text = decodeText(await readInput(standardInput, MAX_INPUT_BYTES, tooLong), (problem) =>
+      usage(`standard input ${problem}`),
+    );
     return passwordIn(text, "standard input");
   }
   if (askPassword === undefined)
@@ -37,13 +41,4 @@ async function read(user: string, source: NewPassword, { askPassword, standardIn
   if (password !== "" && password !== (await askPassword("Repeat the new password: ")))
     throw usage("the passwords differ, so nothing was changed: try again");
   return password;
-}
-
-async function readSome(input: PasswordHost["standardInput"]): Promise<Buffer> {
-  let bytes = Buffer.alloc(0);
-  for await (const chunk of input) {
-    bytes = Buffer.concat([bytes, Buffer.from(chunk)]);
-    if (bytes.length > MAX_INPUT_BYTES) throw usage("standard input is too long: it must contain only the password");
-  }
-  return bytes;
 }

@@ -1,6 +1,6 @@
 /** What `quorate user`, `role` and `auth` are asked to do, and the parsing of their arguments. */
 import { JOBS_PREFIX, ONCE_PREFIX, semaphorePrefix } from "../../protocol/index.js";
-import type { Connection } from "../calls/connection.js";
+import type { CallSettings } from "../calls/connection.js";
 import { usage } from "../failure.js";
 import { type RangeArgs, rangeOf } from "../kv/settings.js";
 import { shown } from "../parsing/values.js";
@@ -28,9 +28,7 @@ export type AuthCommand =
   | { readonly kind: "grantPermission"; readonly role: string; readonly type: AccessType; readonly ranges: readonly KeyRange[] }
   | { readonly kind: "revokePermission"; readonly role: string; readonly ranges: readonly KeyRange[] };
 
-export interface AuthSettings extends Connection {
-  readonly timeoutMs: number;
-  readonly json: boolean;
+export interface AuthSettings extends CallSettings {
   readonly command: AuthCommand;
 }
 

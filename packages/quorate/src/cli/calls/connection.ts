@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import type { ConnectAuthOptions, ConnectTlsOptions } from "../../client/index.js";
 import { addLoginOptions } from "../auth/login-options.js";
 import { usage } from "../failure.js";
-import { parseEndpoints } from "../parsing/values.js";
+import { parseEndpoints, parseWhole } from "../parsing/values.js";
 
 export interface ConnectionArgs {
   readonly endpoints: string;
@@ -27,6 +27,17 @@ export interface Connection {
   readonly tls?: ConnectTlsOptions;
   /** Absent if no user was given. */
   readonly auth?: ConnectAuthOptions;
+}
+
+/** The options of a command that makes calls with a timeout, and prints their result. */
+export interface CallArgs extends ConnectionArgs {
+  readonly timeoutMs: string;
+  readonly json?: true;
+}
+
+export interface CallSettings extends Connection {
+  readonly timeoutMs: number;
+  readonly json: boolean;
 }
 
 export const DEFAULT_ENDPOINT = "127.0.0.1:2379";
@@ -85,6 +96,16 @@ export function connectionOf(args: ConnectionArgs): Connection {
     ...(tls !== undefined && { tls }),
     ...(args.auth !== undefined && { auth: args.auth }),
   };
+}
+
+export function addCallOptions(command: Command): void {
+  addConnection(command)
+    .option("--timeout-ms <n>", "how long to wait for a response", "5000")
+    .option("--json", "print one line of JSON");
+}
+
+export function callSettings(args: CallArgs): CallSettings {
+  return { ...connectionOf(args), timeoutMs: parseWhole("--timeout-ms", args.timeoutMs, 1, 3_600_000), json: args.json === true };
 }
 
 export function groupOf({ group }: { readonly group?: string }): { readonly group?: string } {

@@ -1,6 +1,7 @@
 /** Reads a history from a file or standard input, and writes the HTML page. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { CommandFailure, usage } from "../failure.js";
+import { readInput } from "../sources/standard-input.js";
 import { decodeText } from "../sources/text-file.js";
 
 /** The stream to read if the history's path is `-`. */
@@ -11,24 +12,13 @@ const MAX_BYTES = 500 * 2 ** 20;
 
 export async function readHistory(history: string, standardInput: StandardInput): Promise<string> {
   const name = nameOf(history);
-  const bytes = history === "-" ? await readAll(standardInput) : readFile(history);
+  const bytes = history === "-" ? await readInput(standardInput, MAX_BYTES, () => tooLong(name)) : readFile(history);
   if (bytes.length > MAX_BYTES) throw tooLong(name);
   return decodeText(bytes, (problem) => usage(`${name} ${problem}`));
 }
 
 export function nameOf(history: string): string {
   return history === "-" ? "standard input" : history;
-}
-
-async function readAll(input: StandardInput): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of input) {
-    chunks.push(chunk);
-    length += chunk.length;
-    if (length > MAX_BYTES) throw tooLong(nameOf("-"));
-  }
-  return Buffer.concat(chunks);
 }
 
 function readFile(path: string): Uint8Array {

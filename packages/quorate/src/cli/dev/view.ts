@@ -3,7 +3,7 @@
  * file only changed lines are printed.
  */
 import { logLine, roleWord } from "@quorate/raft/internal";
-import { foldLine } from "../output/table.js";
+import { alignColumns, foldLine } from "../output/table.js";
 import type { EventLevel, StatusReport } from "../serve/report.js";
 
 /** The state of a child process. */
@@ -51,29 +51,17 @@ export const SILENT_AFTER_MS = 3000;
 const COMMANDS_LINE =
   "commands: kill a, restart a, stop a, cont a, help, quit (kill is -9; stop and cont are SIGSTOP and SIGCONT)";
 
-interface Row {
-  readonly cells: readonly string[];
-  readonly state: string;
-}
-
 /** Wrapped lines are indented to the second column. */
 const INDENT = 6;
-const HEADINGS = ["NODE", "PID", "ROLE", "TERM", "COMMIT", "APPLIED", "CLIENTS"];
+const HEADINGS = ["NODE", "PID", "ROLE", "TERM", "COMMIT", "APPLIED", "CLIENTS", "STATE"];
 const RIGHT_ALIGNED = new Set(["TERM", "COMMIT", "APPLIED"]);
 
 /** Renders the view for a terminal of this size. The oldest log lines are dropped if they do not fit. */
 export function renderView(state: ViewState, columns: number, maxLines = Number.POSITIVE_INFINITY): string[] {
-  const rows = state.nodes.map(rowOf);
-  const widths = HEADINGS.map((heading, at) => Math.max(heading.length, ...rows.map(({ cells }) => (cells[at] ?? "").length)));
-  const align = (cells: readonly string[]): string =>
-    cells
-      .map((cell, at) => (RIGHT_ALIGNED.has(HEADINGS[at] ?? "") ? cell.padStart(widths[at] ?? 0) : cell.padEnd(widths[at] ?? 0)))
-      .join("  ");
   const picture = [
     `quorate dev: ${state.nodes.length} ${state.nodes.length === 1 ? "node" : "nodes"}, data in ${state.directory}`,
     "",
-    `${align(HEADINGS)}  STATE`,
-    ...rows.map((row) => `${align(row.cells)}  ${row.state}`),
+    ...alignColumns(HEADINGS, state.nodes.map(rowOf), RIGHT_ALIGNED),
     "",
     leaderLine(state),
     ...consoleLines(state),
@@ -176,22 +164,20 @@ function stateWords(node: NodeView): string {
   }
 }
 
-function rowOf(node: NodeView): Row {
+function rowOf(node: NodeView): string[] {
   const report = node.pid === null ? null : node.report;
-  return {
-    cells: [
-      node.name,
-      node.pid === null ? "-" : String(node.pid),
-      // A paused node's role may be out of date.
-      report === null || node.processState.phase === "paused" ? "-" : roleWord(report.role),
-      report === null ? "-" : String(report.term),
-      report === null ? "-" : String(report.commitIndex),
-      report === null ? "-" : String(report.lastApplied),
-      // Without http://, so that a node's line fits into eighty columns.
-      node.clientAddress,
-    ],
-    state: logLine(stateWords(node)),
-  };
+  return [
+    node.name,
+    node.pid === null ? "-" : String(node.pid),
+    // A paused node's role may be out of date.
+    report === null || node.processState.phase === "paused" ? "-" : roleWord(report.role),
+    report === null ? "-" : String(report.term),
+    report === null ? "-" : String(report.commitIndex),
+    report === null ? "-" : String(report.lastApplied),
+    // Without http://, so that a node's line fits into eighty columns.
+    node.clientAddress,
+    logLine(stateWords(node)),
+  ];
 }
 
 export function recentLine({ name, level, text }: RecentLine): string {

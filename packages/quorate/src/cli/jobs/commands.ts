@@ -1,6 +1,6 @@
 /** `quorate jobs` and its subcommands. */
 import { type Command, Option } from "commander";
-import { addConnection, type Connection, type ConnectionArgs, connectionOf } from "../calls/connection.js";
+import { addConnection, type CallArgs, type CallSettings, connectionOf } from "../calls/connection.js";
 import { usage } from "../failure.js";
 import { notes } from "../parsing/help-notes.js";
 import { parseWhole, shown } from "../parsing/values.js";
@@ -12,15 +12,11 @@ export type JobsCommand =
   | { readonly kind: "backfill"; readonly name: string; readonly from: Date; readonly to: Date | undefined }
   | { readonly kind: "pause" | "resume" | "remove"; readonly name: string };
 
-export interface JobsSettings extends Connection {
+export interface JobsSettings extends CallSettings {
   readonly command: JobsCommand;
-  readonly timeoutMs: number;
-  readonly json: boolean;
 }
 
-interface JobsArgs extends ConnectionArgs {
-  readonly timeoutMs: string;
-  readonly json?: true;
+interface JobsArgs extends CallArgs {
   readonly prefix?: string;
   readonly tick?: string;
   readonly failed?: true;

@@ -1,6 +1,6 @@
 /** The commands for keys and values, with the names and options of etcdctl. */
 import type { Command } from "commander";
-import { addConnection, type ConnectionArgs, connectionOf } from "../calls/connection.js";
+import { addCallOptions, type CallArgs, callSettings } from "../calls/connection.js";
 import { notes } from "../parsing/help-notes.js";
 import { parseWhole } from "../parsing/values.js";
 import {
@@ -14,11 +14,6 @@ import {
   type PutArgs,
   putOperation,
 } from "./settings.js";
-
-interface SharedArgs extends ConnectionArgs {
-  readonly timeoutMs: string;
-  readonly json?: true;
-}
 
 type Take = (settings: KvSettings) => Promise<void>;
 
@@ -46,7 +41,7 @@ docs/reference/command-line.md.
 /** Defines the commands that an operation in a transaction may use. Calls `take` with the parsed operation. */
 export function addOperations(
   program: Command,
-  take: (operation: KvOperation, args: SharedArgs) => void | Promise<void>,
+  take: (operation: KvOperation, args: CallArgs) => void | Promise<void>,
 ): readonly Command[] {
   const get = program
     .command("get")
@@ -63,14 +58,14 @@ export function addOperations(
     .option("--sort-by <field>", "sort by KEY, VERSION, CREATE, MODIFY or VALUE")
     .option("--order <order>", "the sort order: ASCEND or DESCEND")
     .option("--consistency <l|s>", "l for a linearizable read, or s for a serializable read, which may be stale", "l")
-    .action((key: string, end: string | undefined, args: GetArgs & SharedArgs) => take(getOperation(key, end, args), args));
+    .action((key: string, end: string | undefined, args: GetArgs & CallArgs) => take(getOperation(key, end, args), args));
   const put = program
     .command("put")
     .description("Set the value of a key.")
     .argument("<key>")
     .argument("[value]", "the value, read from standard input if omitted or -; put -- before a value that starts with a dash")
     .option("--prev-kv", "print the previous key and value")
-    .action((key: string, value: string | undefined, args: PutArgs & SharedArgs) => take(putOperation(key, value, args), args));
+    .action((key: string, value: string | undefined, args: PutArgs & CallArgs) => take(putOperation(key, value, args), args));
   const del = program
     .command("del")
     .description("Delete a key or a range of keys, and print the number deleted.")
@@ -79,18 +74,12 @@ export function addOperations(
     .option("--prefix", "delete all keys that start with <key>")
     .option("--from-key", "delete all keys greater than or equal to <key>")
     .option("--prev-kv", "print the deleted keys and values")
-    .action((key: string, end: string | undefined, args: DelArgs & SharedArgs) => take(delOperation(key, end, args), args));
+    .action((key: string, end: string | undefined, args: DelArgs & CallArgs) => take(delOperation(key, end, args), args));
   return [get, put, del];
 }
 
 export function addKv(program: Command, take: Take): void {
-  const ask = (command: KvCommand, args: SharedArgs): Promise<void> =>
-    take({
-      ...connectionOf(args),
-      timeoutMs: parseWhole("--timeout-ms", args.timeoutMs, 1, 3_600_000),
-      json: args.json === true,
-      command,
-    });
+  const ask = (command: KvCommand, args: CallArgs): Promise<void> => take({ ...callSettings(args), command });
   const operations = addOperations(program, ask);
   for (const operation of operations) operation.addHelpText("after", notes(OUTPUT_HELP));
   const txn = program
@@ -98,7 +87,7 @@ export function addKv(program: Command, take: Take): void {
     .description("Run a transaction: compare keys, then read or write them atomically.")
     .option("-i, --interactive", "prompt for each part, even if standard input is not a terminal")
     .addHelpText("after", notes(TXN_HELP))
-    .action((args: SharedArgs & { readonly interactive?: true }) =>
+    .action((args: CallArgs & { readonly interactive?: true }) =>
       ask({ kind: "txn", interactive: args.interactive === true }, args),
     );
   const compact = program
@@ -107,7 +96,7 @@ export function addKv(program: Command, take: Take): void {
     .description("Discard the history before a revision.")
     .argument("<revision>")
     .option("--physical", "wait until the memory has been reclaimed")
-    .action((revision: string, args: SharedArgs & { readonly physical?: true }) => {
+    .action((revision: string, args: CallArgs & { readonly physical?: true }) => {
       const request = { revision: parseWhole("the revision", revision), physical: args.physical === true };
       return ask({ kind: "compact", request }, args);
     });
@@ -115,14 +104,10 @@ export function addKv(program: Command, take: Take): void {
   const list = alarm
     .command("list")
     .description("List the active alarms.")
-    .action((args: SharedArgs) => ask({ kind: "alarm", action: "list" }, args));
+    .action((args: CallArgs) => ask({ kind: "alarm", action: "list" }, args));
   const disarm = alarm
     .command("disarm")
     .description("Disarm all alarms. An alarm is raised again if its cause persists.")
-    .action((args: SharedArgs) => ask({ kind: "alarm", action: "disarm" }, args));
-  for (const command of [...operations, txn, compact, list, disarm]) {
-    addConnection(command)
-      .option("--timeout-ms <n>", "how long to wait for a response", "5000")
-      .option("--json", "print one line of JSON");
-  }
+    .action((args: CallArgs) => ask({ kind: "alarm", action: "disarm" }, args));
+  for (const command of [...operations, txn, compact, list, disarm]) addCallOptions(command);
 }

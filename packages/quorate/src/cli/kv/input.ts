@@ -1,20 +1,14 @@
 /** Reads a value or a transaction from standard input. */
 import { createInterface } from "node:readline";
 import { usage } from "../failure.js";
+import { readInput } from "../sources/standard-input.js";
 
 /** Far above what a server accepts in one request, so that the server reports the limit. */
 const MAX_BYTES = 64 * 2 ** 20;
 
-export async function readBytes(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of input) {
-    chunks.push(chunk);
-    bytes += chunk.length;
-    if (bytes > MAX_BYTES)
-      throw usage(`standard input is larger than ${MAX_BYTES / 2 ** 20} MiB: servers do not accept requests of that size`);
-  }
-  return Buffer.concat(chunks);
+export function readBytes(input: NodeJS.ReadableStream): Promise<Uint8Array> {
+  const message = `standard input is larger than ${MAX_BYTES / 2 ** 20} MiB: servers do not accept requests of that size`;
+  return readInput(input, MAX_BYTES, () => usage(message));
 }
 
 /** The prompts for the three parts of a transaction. */

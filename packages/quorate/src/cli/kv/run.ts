@@ -1,5 +1,6 @@
 /** Reads and writes keys and values with the calls that every etcd client uses, so it works with etcd too. */
 
+import type { DescMethodUnary } from "@bufbuild/protobuf";
 import { KV } from "../../protocol/gen/kv_pb.js";
 import { AlarmRequest_AlarmAction, Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import {
@@ -46,8 +47,6 @@ export interface KvHost {
   readonly prompt: (text: string) => void;
 }
 
-type Command<Kind extends KvCommand["kind"]> = Extract<KvCommand, { readonly kind: Kind }>;
-
 /** How much is written at once. */
 const CHUNK_BYTES = 64 * 1024;
 
@@ -64,75 +63,53 @@ export async function kvCommand({ timeoutMs, json, command, ...connection }: KvS
   }
 }
 
-function perform(command: KvCommand, json: boolean, send: Send, host: KvHost): Promise<Printed> {
+async function perform(command: KvCommand, json: boolean, send: Send, host: KvHost): Promise<Printed> {
+  const call = (kind: "read" | "write", method: DescMethodUnary, request: Uint8Array): Promise<Uint8Array> =>
+    send(kind, (member) => member.call(method, request));
   switch (command.kind) {
-    case "range":
-      return get(command, json, send);
-    case "put":
-      return put(command, json, send, host);
-    case "deleteRange":
-      return del(command, json, send);
-    case "txn":
-      return txn(command, json, send, host);
-    case "compact":
-      return compact(command, json, send);
-    case "alarm":
-      return alarm(command, json, send);
+    case "range": {
+      const { header, response } = decodeRangeResponse(await call("read", KV.method.range, encodeRangeRequest(command.request)));
+      const shown = shownOf(command.request, command.valuesOnly);
+      return json ? jsonLine(header.revision, rangeFields(response, shown)) : rangeText(response, shown);
+    }
+    case "put": {
+      const request = { ...command.request, value: command.value ?? (await readBytes(host.standardInput)) };
+      const { header, response } = decodePutResponse(await call("write", KV.method.put, encodePutRequest(request)));
+      return json ? jsonLine(header.revision, putFields(response)) : putText(response);
+    }
+    case "deleteRange": {
+      const result = await call("write", KV.method.deleteRange, encodeDeleteRangeRequest(command.request));
+      const { header, response } = decodeDeleteRangeResponse(result);
+      return json ? jsonLine(header.revision, deletedFields(response)) : deletedText(response);
+    }
+    case "txn": {
+      const prompt = host.isTerminal || command.interactive ? host.prompt : () => {};
+      const { request, valuesOnly } = await parseTxn(await readTxnText(host.standardInput, prompt));
+      const result = await call(isReadOnly(request) ? "read" : "write", KV.method.txn, encodeTxnRequest(request));
+      const { header, response } = decodeTxnResponse(result);
+      const asked = response.succeeded ? request.success : request.failure;
+      const shown = (index: number) => {
+        const op = asked[index];
+        return op?.kind === "range" ? shownOf(op.request, valuesOnly.has(op)) : "pairs";
+      };
+      return json ? jsonLine(header.revision, txnFields(response, shown)) : txnText(response, shown);
+    }
+    case "compact": {
+      const { header } = decodeCompactionResponse(
+        await call("write", KV.method.compact, encodeCompactionRequest(command.request)),
+      );
+      const { revision } = command.request;
+      return json ? jsonLine(header.revision, [`"compacted":${revision}`]) : [`compacted revision ${revision}\n`];
+    }
+    case "alarm": {
+      const { GET, DEACTIVATE } = AlarmRequest_AlarmAction;
+      const { alarms } = await send("read", (member) => member.rpc(Maintenance.method.alarm, { action: GET }));
+      if (command.action === "disarm")
+        for (const { memberID, alarm } of alarms)
+          await send("write", (member) => member.rpc(Maintenance.method.alarm, { action: DEACTIVATE, memberID, alarm }));
+      return json ? alarmsJson(alarms) : alarmsText(alarms);
+    }
   }
-}
-
-async function get({ request, valuesOnly }: Command<"range">, json: boolean, send: Send): Promise<Printed> {
-  const { header, response } = decodeRangeResponse(
-    await send("read", (member) => member.call(KV.method.range, encodeRangeRequest(request))),
-  );
-  const shown = shownOf(request, valuesOnly);
-  return json ? jsonLine(header.revision, rangeFields(response, shown)) : rangeText(response, shown);
-}
-
-async function put({ request, value }: Command<"put">, json: boolean, send: Send, host: KvHost): Promise<Printed> {
-  const whole = { ...request, value: value ?? (await readBytes(host.standardInput as AsyncIterable<Uint8Array>)) };
-  const { header, response } = decodePutResponse(
-    await send("write", (member) => member.call(KV.method.put, encodePutRequest(whole))),
-  );
-  return json ? jsonLine(header.revision, putFields(response)) : putText(response);
-}
-
-async function del({ request }: Command<"deleteRange">, json: boolean, send: Send): Promise<Printed> {
-  const result = await send("write", (member) => member.call(KV.method.deleteRange, encodeDeleteRangeRequest(request)));
-  const { header, response } = decodeDeleteRangeResponse(result);
-  return json ? jsonLine(header.revision, deletedFields(response)) : deletedText(response);
-}
-
-async function txn({ interactive }: Command<"txn">, json: boolean, send: Send, host: KvHost): Promise<Printed> {
-  const prompt = host.isTerminal || interactive ? host.prompt : () => {};
-  const { request, valuesOnly } = await parseTxn(await readTxnText(host.standardInput, prompt));
-  const result = await send(isReadOnly(request) ? "read" : "write", (member) =>
-    member.call(KV.method.txn, encodeTxnRequest(request)),
-  );
-  const { header, response } = decodeTxnResponse(result);
-  const asked = response.succeeded ? request.success : request.failure;
-  const shown = (index: number) => {
-    const op = asked[index];
-    return op?.kind === "range" ? shownOf(op.request, valuesOnly.has(op)) : "pairs";
-  };
-  return json ? jsonLine(header.revision, txnFields(response, shown)) : txnText(response, shown);
-}
-
-async function compact({ request }: Command<"compact">, json: boolean, send: Send): Promise<Printed> {
-  const { header } = decodeCompactionResponse(
-    await send("write", (member) => member.call(KV.method.compact, encodeCompactionRequest(request))),
-  );
-  const { revision } = request;
-  return json ? jsonLine(header.revision, [`"compacted":${revision}`]) : [`compacted revision ${revision}\n`];
-}
-
-async function alarm({ action }: Command<"alarm">, json: boolean, send: Send): Promise<Printed> {
-  const { GET, DEACTIVATE } = AlarmRequest_AlarmAction;
-  const { alarms } = await send("read", (member) => member.rpc(Maintenance.method.alarm, { action: GET }));
-  if (action === "disarm")
-    for (const { memberID, alarm: type } of alarms)
-      await send("write", (member) => member.rpc(Maintenance.method.alarm, { action: DEACTIVATE, memberID, alarm: type }));
-  return json ? alarmsJson(alarms) : alarmsText(alarms);
 }
 
 async function writeAll(printed: Printed, { write }: KvHost): Promise<void> {

@@ -9,7 +9,7 @@ import {
   SortTarget,
 } from "../../protocol/index.js";
 import { endOfPrefix } from "../../protocol/keys.js";
-import type { Connection } from "../calls/connection.js";
+import type { CallSettings } from "../calls/connection.js";
 import { usage } from "../failure.js";
 import { parseWhole, shown } from "../parsing/values.js";
 
@@ -50,9 +50,7 @@ export type KvCommand =
   | { readonly kind: "compact"; readonly request: CompactionRequest }
   | { readonly kind: "alarm"; readonly action: "list" | "disarm" };
 
-export interface KvSettings extends Connection {
-  readonly timeoutMs: number;
-  readonly json: boolean;
+export interface KvSettings extends CallSettings {
   readonly command: KvCommand;
 }
 

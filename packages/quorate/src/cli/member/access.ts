@@ -1,4 +1,5 @@
 /** Sends the HTTP requests of `quorate member` with a token, and logs in again if a node rejects it. */
+import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { TlsCredentials } from "@quorate/raft/internal";
 import {
@@ -12,8 +13,7 @@ import {
   verdictOf,
 } from "../../client/index.js";
 import { MAX_TOKENS } from "../../client/transport/auth/login-channel.js";
-import type { HttpResponse } from "../../embedded/http-request.js";
-import { httpRequest } from "../../embedded/http-request.js";
+import { type HttpResponse, httpRequest } from "../../embedded/http-request.js";
 import { socketOf } from "../calls/channels.js";
 import type { Connection } from "../calls/connection.js";
 import { CommandFailure, HOW_TO_LOG_IN } from "../failure.js";
@@ -57,7 +57,7 @@ export class MemberAccess {
       if (body.includes("etcdserver: permission denied"))
         throw new CommandFailure("permission denied: log in as a user who has the root role");
       if (!/etcdserver: (user name is empty|invalid auth token|revision of auth store is old)/.test(body))
-        return { status: response.status, body: replay(body) };
+        return { status: response.status, body: Readable.from([Buffer.from(body)]) };
       // An advertised address may lead to another cluster.
       if (!isGiven && (this.#login === null || tokens > 1))
         throw new CallError(CallCode.UNAVAILABLE, "it rejected the token", false);
@@ -89,8 +89,4 @@ function isThisMachine(address: string): boolean {
 
 function rethrowLoginFailure(error: unknown): never {
   throw error instanceof CallError && !verdictOf(error).isTransient ? new CommandFailure(error.message) : error;
-}
-
-async function* replay(body: string): AsyncGenerator<Uint8Array> {
-  yield Buffer.from(body);
 }

@@ -1,7 +1,7 @@
 /** What `quorate member` prints: the table of members, the progress of a change, and its result. Pure functions. */
 import { printable } from "@quorate/raft/internal";
 import type { ChangeProgress, MembersView, MemberView, WantedMemberChange } from "../../server/http/members/protocol.js";
-import { alignColumns } from "../output/table.js";
+import { alignColumns, grouped } from "../output/table.js";
 
 export interface Output {
   readonly print: (line: string) => void;
@@ -148,8 +148,4 @@ export function isDone({ members, configuration }: MembersView, wanted: WantedMe
     case "wait":
       return true;
   }
-}
-
-function grouped(value: number): string {
-  return String(value).replaceAll(/\B(?=(\d{3})+$)/g, ",");
 }

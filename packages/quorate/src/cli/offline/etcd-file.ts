@@ -9,7 +9,7 @@ import { SHA256_BYTES } from "../../api/maintenance/etcd-snapshot.js";
 import { BoltReader, EtcdSnapshotError, type Imported, importingFromEtcd } from "../../store/etcd-snapshot/index.js";
 import { CommandFailure } from "../failure.js";
 import type { Chunk } from "./download.js";
-import { kindOf, type Problems, UNUSABLE } from "./file-kind.js";
+import { refuseKinds } from "./file-kind.js";
 import type { ProgressDisplay } from "./progress.js";
 
 /** Every page size is a multiple of this, so the file's size shows whether a hash follows the database. */
@@ -24,16 +24,13 @@ export interface ReadOptions {
 /** Throws for a file that is recognizably something else. */
 export function refuseUnlessEtcdSnapshot(path: string): void {
   const database = join(path, "member", "snap", "db");
-  const problems: Problems = {
-    ...UNUSABLE,
+  refuseKinds(path, {
     backup: "is a Quorate backup, not an etcd snapshot: use quorate restore",
     empty: "is empty: create a snapshot with etcdctl snapshot save",
     directory: existsSync(database)
       ? `is a data directory of etcd: create a snapshot with etcdctl snapshot save, or stop etcd and import ${database} with --skip-hash-check`
       : "is a directory: specify a file from etcdctl snapshot save",
-  };
-  const problem = problems[kindOf(path)];
-  if (problem !== undefined) throw new CommandFailure(`${path} ${problem}`);
+  });
 }
 
 export async function readEtcdSnapshot(path: string, options: ReadOptions, progress: ProgressDisplay): Promise<Imported> {

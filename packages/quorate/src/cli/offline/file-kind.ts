@@ -30,23 +30,25 @@ export function kindOf(path: string): FileKind {
 }
 
 /** Why a command cannot use each kind of file, phrased to follow the path. */
-export type Problems = Readonly<Partial<Record<FileKind, string>>>;
+type Problems = Readonly<Partial<Record<FileKind, string>>>;
 
-export const UNUSABLE: Problems = {
+const UNUSABLE: Problems = {
   compressed: "is compressed: decompress it first",
   stream: "is not a regular file: save its contents to a file first",
 };
 
+/** Throws for the kinds in `problems`, and for those that no command can use. */
+export function refuseKinds(path: string, problems: Problems): void {
+  const problem = { ...UNUSABLE, ...problems }[kindOf(path)];
+  if (problem !== undefined) throw new CommandFailure(`${path} ${problem}`);
+}
+
 /** Throws for a file that is recognizably something else. Whether a backup is intact shows when it is read. */
 export function refuseUnlessBackup(path: string): void {
-  const kind = kindOf(path);
-  const problems: Problems = {
-    ...UNUSABLE,
+  refuseKinds(path, {
     etcd: "is an etcd snapshot, not a Quorate backup: use quorate import",
     directory: "is a directory: specify a backup file",
-  };
-  const problem = problems[kind];
-  if (problem !== undefined) throw new CommandFailure(`${path} ${problem}`);
+  });
 }
 
 /** Throws if a backup was passed in place of a data directory. */

@@ -7,10 +7,7 @@ export interface GroupProblem {
 
 export function namesByProblem(problems: readonly GroupProblem[]): ReadonlyMap<string, readonly string[]> {
   const names = new Map<string, string[]>();
-  for (const { name, problem } of problems) {
-    if (!names.has(problem)) names.set(problem, []);
-    names.get(problem)?.push(name);
-  }
+  for (const { name, problem } of problems) names.getOrInsert(problem, []).push(name);
   return names;
 }
 

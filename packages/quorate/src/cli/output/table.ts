@@ -17,6 +17,11 @@ export function alignColumns(
   );
 }
 
+/** Writes 1234567 as 1,234,567. */
+export function grouped(value: number): string {
+  return String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ",");
+}
+
 /** Wraps a line after a word or a comma. Continuation lines are indented by `indent`. */
 export function foldLine(line: string, columns: number, indent: number): string[] {
   const lines: string[] = [];

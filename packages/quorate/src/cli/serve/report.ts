@@ -41,6 +41,5 @@ export type EventLevel = EventReport["level"];
 
 /** The report in a message, or null. */
 export function parseReport(message: unknown): Report | null {
-  const parsed = report.safeParse(message);
-  return parsed.success ? parsed.data : null;
+  return report.safeParse(message).data ?? null;
 }

@@ -156,15 +156,9 @@ export async function serve(
 
 /** Bounds the time that a shutdown may take. A forced exit loses no data, and is better than hanging. */
 async function within(limitMs: number, work: Promise<void>, sentence: () => string): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new CommandFailure(sentence())), limitMs);
-  });
-  try {
-    await Promise.race([work, late]);
-  } finally {
-    clearTimeout(timer);
-  }
+  const late = Promise.withResolvers<never>();
+  const timer = setTimeout(() => late.reject(new CommandFailure(sentence())), limitMs);
+  await Promise.race([work, late.promise]).finally(() => clearTimeout(timer));
 }
 
 function greeting(settings: ServeSettings): string {

@@ -1,5 +1,6 @@
 /** Aggregates the statistics of many runs, and formats the totals. */
 import { type RunReport, SITUATIONS, type Situation } from "@quorate/raft/sim";
+import { grouped } from "../output/table.js";
 
 const NAMES = Object.keys(SITUATIONS) as readonly Situation[];
 /** With at least this many runs, a situation that never occurred counts as a coverage gap. */
@@ -107,11 +108,6 @@ function sum(numbers: readonly number[]): number {
 
 function median(numbers: readonly number[]): number {
   return [...numbers].sort((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? 0;
-}
-
-/** Writes 1234567 as 1,234,567. */
-export function grouped(value: number): string {
-  return String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
 function duration(ms: number): string {

@@ -37,8 +37,8 @@ export class OptionSources {
       const settings = settingsOf(command);
       const read = (variable: string): string => this.#environment[variable]?.trim() ?? "";
       const fill = (name: string, origin: string): void => {
-        const [setting, text] = [settings.get(name), read(origin)];
-        if (setting !== undefined && text !== "") this.#apply(command, [{ ...setting, text, origin }]);
+        const setting = settings.get(name);
+        if (setting !== undefined) this.#apply(command, [{ ...setting, text: read(origin), origin }]);
       };
       fill("endpoints", "QUORATE_ENDPOINTS");
       const directory = read("QUORATE_DATA");
@@ -95,20 +95,14 @@ export class OptionSources {
     const settings = settingsOf(serve);
     const { given, unknown } = fromEnvironment(settings, this.#environment);
     const empty = given.filter(isEmpty);
-    this.#apply(
-      serve,
-      given.filter((each) => !isEmpty(each)),
-    );
+    this.#apply(serve, given);
     const { config } = serve.opts<{ readonly config?: string }>();
     if (config !== undefined) {
       const { fromConfigFile } = await import("./config-file.js");
       const layer = await fromConfigFile(settings, config);
       if (layer.every(isEmpty)) this.#emptyConfig = config;
       empty.push(...layer.filter(isEmpty));
-      this.#apply(
-        serve,
-        layer.filter((each) => !isEmpty(each)),
-      );
+      this.#apply(serve, layer);
     }
     for (const [name, alias] of ALIASES.filter(([, each]) => isSet(serve, attributeOf(each)))) {
       serve.setOptionValueWithSource(attributeOf(name), serve.getOptionValue(attributeOf(alias)), "config");
@@ -139,7 +133,7 @@ export class OptionSources {
 
   /** Applies one source. Options that an earlier source has set keep their values. Two names for one option must agree. */
   #apply(command: Command, layer: readonly Given[]): void {
-    const open = layer.filter(({ option }) => !rivalsOf(option).some((name) => isSet(command, name)));
+    const open = layer.filter((given) => !isEmpty(given) && !rivalsOf(given.option).some((name) => isSet(command, name)));
     for (const given of open) {
       const value = parsed(given);
       const rivals = open.filter(({ option }) => rivalsOf(given.option).includes(option.attributeName()));

@@ -6,7 +6,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { constants } from "node:os";
 import { builtFile } from "../../../api/package-files.js";
-import { msUntilFirstDeadline } from "../../../client/index.js";
+import { type Leadership, msUntilFirstDeadline } from "../../../client/index.js";
 import { withoutPassword } from "../../auth/login-options.js";
 import { CommandFailure } from "../../failure.js";
 import { Descendants } from "./descendants.js";
@@ -30,12 +30,7 @@ const SILENCE_FRACTION = 0.5;
 
 const GUARD = builtFile("cli/locks/hold/guard.js");
 
-export interface Held {
-  readonly signal: AbortSignal;
-  readonly token: number;
-  /** Throws if the lock may be lost. */
-  check(): void;
-}
+export type Held = Pick<Leadership, "signal" | "token" | "check">;
 
 export class GuardedCommand {
   /** Resolves with the command's exit code once its descendants have exited too. Rejects if the command cannot be started. */
