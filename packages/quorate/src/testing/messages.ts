@@ -12,15 +12,10 @@ export interface NodeThreadData {
   readonly control: SharedArrayBuffer;
 }
 
-/** The leader, as one node sees it. */
-export interface Leadership {
-  readonly term: number;
-  readonly leader: string | null;
-}
-
 export type FromNode =
-  | { readonly type: "listening"; readonly clientAddress: string }
-  | ({ readonly type: "leadership" } & Leadership)
+  | { readonly type: "listening" }
+  /** The leader, as this node sees it. */
+  | { readonly type: "leadership"; readonly leader: string | null }
   | { readonly type: "standsStill" }
   | { readonly type: "failed"; readonly reason: string };
 

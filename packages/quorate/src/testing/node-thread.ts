@@ -58,12 +58,9 @@ async function serve(): Promise<void> {
         isCutFrom: (peer) => isCut(peer, (at) => control.isCut(at, ownIndex)),
       }),
   });
-  const postLeadership = (): void => {
-    const { currentTerm: term, leader } = server.node.status();
-    post({ type: "leadership", term, leader: leader?.name ?? null });
-  };
+  const postLeadership = (): void => post({ type: "leadership", leader: server.node.status().leader?.name ?? null });
   const events = server.node.events(WITHOUT_COMMITS);
-  post({ type: "listening", clientAddress: server.clientAddress });
+  post({ type: "listening" });
   postLeadership();
   void server.failed.then((reason) => post({ type: "failed", reason }));
   for await (const { type } of events) if (type === "leaderChanged" || type === "dropped") postLeadership();

@@ -3,6 +3,7 @@
  * the directory is disposed of or this process dies (even by kill -9), and then removes the directory.
  */
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtemp } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -19,10 +20,7 @@ export async function createTemporaryDirectory(): Promise<TemporaryDirectory> {
   const path = await mkdtemp(join(tmpdir(), "quorate-test-"));
   // The shell gets its own process group, because Ctrl-C in a terminal kills the test's whole group.
   const shell = spawn("/bin/sh", ["-c", REMOVE_AT_THE_END, "sh", path], { detached: true, stdio: ["pipe", "ignore", "ignore"] });
-  const ended = new Promise<void>((resolve, reject) => {
-    shell.once("error", reject);
-    shell.once("close", () => resolve());
-  });
+  const ended = once(shell, "close");
   ended.catch(() => undefined);
   shell.unref();
   (shell.stdin as Socket).unref();

@@ -6,7 +6,7 @@ import { errorMessage } from "@quorate/raft/internal/helpers";
 import { builtFile } from "../api/package-files.js";
 import type { ServerOptions } from "../server/index.js";
 import type { Control } from "./control.js";
-import { CLOSE_AND_BLOCK, type FromNode, type Leadership, type NodeThreadData, PAUSE } from "./messages.js";
+import { CLOSE_AND_BLOCK, type FromNode, type NodeThreadData, PAUSE } from "./messages.js";
 
 /** A node of a test cluster, with methods that inject faults. */
 export interface ClusterNode {
@@ -43,7 +43,7 @@ export class TestNode implements ClusterNode {
   readonly #parts: TestNodeParts;
   #state: ClusterNode["state"] = "killed";
   #thread: Worker | null = null;
-  #leadership: Leadership | null = null;
+  #leader: string | null = null;
   #standsStill: () => void = () => undefined;
   /** The reason why the node stopped, if it failed instead of being killed. */
   failure: string | null = null;
@@ -60,14 +60,14 @@ export class TestNode implements ClusterNode {
 
   /** The leader that this node last reported, or null if it knows none or is not running. */
   get leader(): string | null {
-    return this.#state === "running" ? (this.#leadership?.leader ?? null) : null;
+    return this.#state === "running" ? this.#leader : null;
   }
 
   start(): Promise<void> {
     const { server, index, members, memory, control } = this.#parts;
     control.resume(index);
     this.failure = null;
-    this.#leadership = null;
+    this.#leader = null;
     const workerData: NodeThreadData = { server, index, members, control: memory };
     const file = builtFile("testing/node-thread.js");
     // The test's environment may enable inspectors or coverage.
@@ -93,7 +93,7 @@ export class TestNode implements ClusterNode {
           this.#become("running");
           resolve();
         } else if (message.type === "leadership") {
-          this.#leadership = message;
+          this.#leader = message.leader;
           this.#parts.changed();
         } else if (message.type === "standsStill") this.#standsStill();
         else ended(message.reason);

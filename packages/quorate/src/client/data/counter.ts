@@ -62,17 +62,15 @@ export class Counters {
     const waiting = this.#waiting.get(key) ?? new Set();
     const { clock } = this.#calls;
     const request = { by, ttlSeconds: ttlSecondsOf({ ttlMs }), codec, deadline: clock.monotonicMs() + timeoutMs };
-    let increment!: Increment;
-    const result = new Promise<number>((resolve, reject) => {
-      increment = {
-        ...request,
-        context: capture(),
-        isSent: false,
-        hasConflicted: false,
-        resolve: (value) => waiting.delete(increment) && resolve(value),
-        reject: (error) => waiting.delete(increment) && reject(error),
-      };
-    });
+    const { promise: result, resolve, reject } = Promise.withResolvers<number>();
+    const increment: Increment = {
+      ...request,
+      context: capture(),
+      isSent: false,
+      hasConflicted: false,
+      resolve: (value) => waiting.delete(increment) && resolve(value),
+      reject: (error) => waiting.delete(increment) && reject(error),
+    };
     waiting.add(increment);
     if (!this.#waiting.has(key)) {
       this.#waiting.set(key, waiting);

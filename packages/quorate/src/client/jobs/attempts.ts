@@ -2,9 +2,8 @@
  * The record of an attempt, at its start and at its end. The process that starts an attempt decides whether another one may
  * follow. Every other process obeys the record rather than its own options, so a deployment that edits them strands no run.
  */
-import type { JobRecord, RunResult } from "../../protocol/index.js";
+import type { JobPattern, JobRecord, RunResult } from "../../protocol/index.js";
 import { describeError } from "../basics/errors.js";
-import type { Pattern } from "./cron.js";
 
 export interface RetryPolicy {
   readonly retries: number;
@@ -20,7 +19,7 @@ type Attempt = Pick<JobRecord, "attempt" | "shutdowns">;
 export type PlannedRun = Attempt & Pick<JobRecord, "tick" | "nextTick" | "claimed" | "manualTick" | "requestId" | "skippedFrom">;
 
 export function startedRecord(
-  policy: RetryPolicy & { readonly ticks: Pattern },
+  policy: RetryPolicy & { readonly ticks: JobPattern },
   run: PlannedRun,
   owner: Pick<JobRecord, "runner" | "lease">,
   now: number,

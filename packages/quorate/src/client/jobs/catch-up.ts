@@ -3,8 +3,8 @@
  * last run's record does not have it if the job has never run, or was edited since. A job that catches up therefore registers its
  * schedule under a key of its own. Writing it into the record would keep a run in progress from recording its end.
  */
-import type { JobRecord, JobSchedule } from "../../protocol/index.js";
-import { isSamePattern, latestTick, type Pattern } from "./cron.js";
+import type { JobPattern, JobRecord, JobSchedule } from "../../protocol/index.js";
+import { isSamePattern, latestTick } from "./cron.js";
 import type { Policy } from "./job.js";
 
 /** Whether the stored schedule is this job's. One that starts in the future was registered by a wrong clock. */
@@ -24,7 +24,7 @@ export function findMissedTick(job: Policy, stored: JobSchedule | null, last: Jo
 }
 
 /** A process without `catchUp`, or of release 0.3.0, runs ticks without registering its schedule. */
-function newerPattern(registered: JobSchedule | null, last: JobRecord | null): Pattern | null {
+function newerPattern(registered: JobSchedule | null, last: JobRecord | null): JobPattern | null {
   if (registered === null || last === null) return registered ?? last;
   return Date.parse(last.startedAt) > Date.parse(registered.since) ? last : registered;
 }

@@ -1,21 +1,17 @@
 /** The ticks of a cron pattern, as milliseconds since the epoch. */
 import { detached } from "@quorate/raft/internal";
 import { loadCronParser } from "../../cron/index.js";
+import type { JobPattern } from "../../protocol/index.js";
 import { describeValue, invalid, messageOf } from "../basics/errors.js";
 
-export interface Pattern {
-  readonly cron: string;
-  readonly timeZone: string;
-}
-
-export interface Ticks extends Pattern {
+export interface Ticks extends JobPattern {
   /** The first tick after this time, or null if there is none. */
   after(time: number): number | null;
   /** The ticks of a stored pattern, or null if it comes from a release that accepts more. */
-  withPattern(pattern: Pattern): Ticks | null;
+  withPattern(pattern: JobPattern): Ticks | null;
 }
 
-export function isSamePattern(a: Pattern, b: Pattern): boolean {
+export function isSamePattern(a: JobPattern, b: JobPattern): boolean {
   return a.cron === b.cron && a.timeZone === b.timeZone;
 }
 
@@ -24,13 +20,13 @@ export async function parseTicks(cron: string, timeZone: string, now = Date.now(
   // The library would read a string with a colon as a single date.
   if (typeof cron !== "string" || cron.includes(":")) throw invalid(`the cron pattern is ${describeValue(cron)}: ${example}`);
   const parse = await detached(loadCronParser);
-  const ticksOf = (given: Pattern): Ticks => {
+  const ticksOf = (given: JobPattern): Ticks => {
     const after = parse(given);
     // The library checks the time zone on first use.
     after(now);
     return { cron: given.cron, timeZone: given.timeZone, after, withPattern };
   };
-  const withPattern = (stored: Pattern): Ticks | null => {
+  const withPattern = (stored: JobPattern): Ticks | null => {
     try {
       return ticksOf(stored);
     } catch {

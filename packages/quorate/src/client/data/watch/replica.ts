@@ -3,17 +3,14 @@ import type { KeyValue } from "../../../protocol/index.js";
 import type { WatchEvent } from "../../../protocol/watch-client.js";
 import { hasCode, isRefusal, messageOf } from "../../basics/errors.js";
 import type { Calls } from "../../calls/calls.js";
-import { type PageOptions, readPages } from "../entries.js";
+import { type Page, type PageOptions, readPages } from "../entries.js";
 import { type KeyRange, keyText } from "../keys.js";
 import type { Watches } from "./watches.js";
 
 const RETRY_MS = 1000;
 
-export interface Snapshot {
-  readonly keyValues: readonly KeyValue[];
-  readonly revision: number;
-  readonly clusterId: bigint;
-}
+/** All pages of a range, joined into one. */
+type Snapshot = Page;
 
 export interface Replica {
   /** Replaces the whole copy. The revision is lower than before if the cluster was restored. */

@@ -6,8 +6,7 @@
  */
 
 import type { Socket } from "node:net";
-import type { TlsCredentials } from "@quorate/raft/internal";
-import { detached } from "@quorate/raft/internal";
+import { detached, type TlsCredentials } from "@quorate/raft/internal";
 import { type Log, PROCESS_LOG } from "../../basics/log.js";
 import { parseAddress, urlOf } from "../address.js";
 import { CallCode, CallError, HttpError, type StreamListener } from "../channel.js";
@@ -15,7 +14,7 @@ import { renew } from "../tls.js";
 import { verdictOf } from "../verdicts.js";
 import { askRefusal } from "./ask-refusal.js";
 import type { Http2Call } from "./call.js";
-import { ClientConnection } from "./connection.js";
+import { type CallSettings, ClientConnection } from "./connection.js";
 import { dial } from "./dial.js";
 
 const MIN_BACKOFF_MS = 50;
@@ -43,15 +42,9 @@ export interface EndpointOptions {
   readonly log?: Log | undefined;
 }
 
-export interface CallTarget {
-  readonly path: string;
+export interface CallTarget extends Omit<CallSettings, "needsLeader"> {
   /** A member may respond even if it knows no leader. */
   readonly isStale: boolean;
-  /** The call does not keep the process alive. */
-  readonly isBackground: boolean;
-  readonly isWrite?: boolean | undefined;
-  readonly hasPriority?: boolean | undefined;
-  readonly token?: string | undefined;
 }
 
 export class Endpoint {
