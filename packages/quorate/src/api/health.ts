@@ -11,7 +11,7 @@ import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 import type { Backend } from "./backend.js";
 import { decodeRequest } from "./pipeline/decode-request.js";
 import type { RpcEndpoint } from "./pipeline/pipeline.js";
-import { implement } from "./pipeline/service.js";
+import { implement, singleRequest } from "./pipeline/service.js";
 
 /** The name of the server as a whole. Individual services have no status. */
 const SERVER = "";
@@ -52,24 +52,18 @@ class HealthWatchers {
   }
 
   open(call: StreamCall): StreamListener {
-    let hasRequest = false;
-    return {
+    return singleRequest(call, {
       message: (request) => {
-        if (hasRequest) return;
-        hasRequest = true;
         // Unlike Check, Watch does not fail for an unknown service.
         if (decodeRequest(HealthCheckRequestSchema, request).service === SERVER) this.#add(call);
         else send(call, ServingStatus.SERVICE_UNKNOWN);
-      },
-      halfClosed() {
-        if (!hasRequest) call.fail(new GrpcError(GrpcCode.INTERNAL, "the request has no message"));
       },
       drained() {},
       ended: () => {
         this.#calls.delete(call);
         if (this.#calls.size === 0) clearInterval(this.#timer);
       },
-    };
+    });
   }
 
   #add(call: StreamCall): void {

@@ -32,7 +32,7 @@ import type { Backend } from "./backend.js";
 import { faultError } from "./errors.js";
 import { decodeWith } from "./pipeline/decode-request.js";
 import type { RpcEndpoint } from "./pipeline/pipeline.js";
-import { implement } from "./pipeline/service.js";
+import { implement, singleRequest } from "./pipeline/service.js";
 import { RangeStream } from "./range-stream.js";
 import { freeCompacted } from "./space/free-compacted.js";
 import { propose, readInSteps, timeoutOf } from "./store-access.js";
@@ -46,7 +46,7 @@ export function kvRoutes(backendNow: () => Backend, methods: Routes): RpcEndpoin
     deleteRange: unary((request, context) => write(backendNow(), "deleteRange", request, context, checkDelete, false)),
     txn: unary((request, context) => txn(backendNow(), request, context)),
     compact: unary((request, context) => compact(backendNow(), request, context)),
-    rangeStream: { kind: "stream", open: (call) => new RangeStream(call, backendNow(), methods) },
+    rangeStream: { kind: "stream", open: (call) => singleRequest(call, new RangeStream(call, backendNow(), methods)) },
   });
 }
 

@@ -35,11 +35,10 @@ const SORTED_CHUNK_BYTES = 1024 * 1024;
 /** The encoded size of a key's other fields, at most. */
 const KEY_OVERHEAD_BYTES = 64;
 
-export class RangeStream implements StreamListener {
+export class RangeStream implements Omit<StreamListener, "halfClosed"> {
   readonly #call: StreamCall;
   readonly #backend: Backend;
   readonly #methods: Routes;
-  #hasRequest = false;
   #isOver = false;
   #wake = (): void => undefined;
 
@@ -50,14 +49,8 @@ export class RangeStream implements StreamListener {
   }
 
   message(bytes: Uint8Array): void {
-    if (this.#hasRequest) return;
-    this.#hasRequest = true;
     // Copied, because the request refers to its bytes for as long as the stream lasts.
     this.#run(checked(decodeWith(decodeRangeRequest, Uint8Array.from(bytes)))).catch((error: unknown) => this.#call.fail(error));
-  }
-
-  halfClosed(): void {
-    if (!this.#hasRequest) this.#call.fail(new GrpcError(GrpcCode.INTERNAL, "the request has no message"));
   }
 
   drained(): void {

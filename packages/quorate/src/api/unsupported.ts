@@ -3,7 +3,6 @@
  * gets an explanation, and the operator gets a warning the first time.
  */
 
-import type { DescMethod } from "@bufbuild/protobuf";
 import { Maintenance } from "../protocol/gen/maintenance_pb.js";
 import { pathOf } from "../protocol/rpc.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
@@ -22,7 +21,12 @@ export class UnsupportedApi {
   }
 
   routes(): RpcEndpoint[] {
-    return [this.#stub("downgrades", Maintenance.method.downgrade)];
+    const descriptor = Maintenance.method.downgrade;
+    const path = pathOf(descriptor);
+    const handle = (): never => {
+      throw new GrpcError(GrpcCode.UNIMPLEMENTED, this.#refusal("downgrades", path));
+    };
+    return [{ kind: "unary", path, descriptor, handle, servesWhileStarting: true }];
   }
 
   /** The response for an HTTP path of an unimplemented part, or null for any other path. */
@@ -31,14 +35,6 @@ export class UnsupportedApi {
     const message = this.#refusal("version 2 of the API", path.slice(0, 100));
     // The error format of etcd's gateway.
     return jsonResponse(501, { error: message, code: GrpcCode.UNIMPLEMENTED, message });
-  }
-
-  #stub(part: string, descriptor: DescMethod): RpcEndpoint {
-    const path = pathOf(descriptor);
-    const handle = (): never => {
-      throw new GrpcError(GrpcCode.UNIMPLEMENTED, this.#refusal(part, path));
-    };
-    return { kind: "unary", path, descriptor, handle, servesWhileStarting: true };
   }
 
   #refusal(part: string, path: string): string {

@@ -5,15 +5,17 @@
 import { RESPONSE_TOO_LARGE_TEXT, TOO_MANY_LEASES_TEXT } from "./status-texts.js";
 
 /** The names of the gRPC status codes that the store uses. The API layer maps them to numbers. */
-export type FaultCode =
-  | "InvalidArgument"
-  | "OutOfRange"
-  | "NotFound"
-  | "FailedPrecondition"
-  | "ResourceExhausted"
-  | "PermissionDenied"
-  | "Unauthenticated"
-  | "Internal";
+export const FAULT_NAMES = [
+  "InvalidArgument",
+  "OutOfRange",
+  "NotFound",
+  "FailedPrecondition",
+  "ResourceExhausted",
+  "PermissionDenied",
+  "Unauthenticated",
+  "Internal",
+] as const;
+export type FaultCode = (typeof FAULT_NAMES)[number];
 
 /** A rejected request. Nothing was changed, unless the message says otherwise. */
 export interface StoreFault {
@@ -21,21 +23,21 @@ export interface StoreFault {
   readonly message: string;
 }
 
-const fault = (code: FaultCode, message: string): StoreFault => ({ code, message: `etcdserver: ${message}` });
+export const etcdFault = (code: FaultCode, message: string): StoreFault => ({ code, message: `etcdserver: ${message}` });
 
-export const EMPTY_KEY = fault("InvalidArgument", "key is not provided");
-export const KEY_NOT_FOUND = fault("InvalidArgument", "key not found");
-export const VALUE_PROVIDED = fault("InvalidArgument", "value is provided");
-export const LEASE_PROVIDED = fault("InvalidArgument", "lease is provided");
-export const TOO_MANY_OPERATIONS = fault("InvalidArgument", "too many operations in txn request");
-export const DUPLICATE_KEY = fault("InvalidArgument", "duplicate key given in txn request");
-export const INVALID_SORT_OPTION = fault("InvalidArgument", "invalid sort option");
-export const COMPACTED = fault("OutOfRange", "mvcc: required revision has been compacted");
-export const FUTURE_REVISION = fault("OutOfRange", "mvcc: required revision is a future revision");
-export const NO_SPACE = fault("ResourceExhausted", "mvcc: database space exceeded");
-export const LEASE_NOT_FOUND = fault("NotFound", "requested lease not found");
-export const LEASE_EXISTS = fault("FailedPrecondition", "lease already exists");
-export const LEASE_TTL_TOO_LARGE = fault("OutOfRange", "too large lease TTL");
+export const EMPTY_KEY = etcdFault("InvalidArgument", "key is not provided");
+export const KEY_NOT_FOUND = etcdFault("InvalidArgument", "key not found");
+export const VALUE_PROVIDED = etcdFault("InvalidArgument", "value is provided");
+export const LEASE_PROVIDED = etcdFault("InvalidArgument", "lease is provided");
+export const TOO_MANY_OPERATIONS = etcdFault("InvalidArgument", "too many operations in txn request");
+export const DUPLICATE_KEY = etcdFault("InvalidArgument", "duplicate key given in txn request");
+export const INVALID_SORT_OPTION = etcdFault("InvalidArgument", "invalid sort option");
+export const COMPACTED = etcdFault("OutOfRange", "mvcc: required revision has been compacted");
+export const FUTURE_REVISION = etcdFault("OutOfRange", "mvcc: required revision is a future revision");
+export const NO_SPACE = etcdFault("ResourceExhausted", "mvcc: database space exceeded");
+export const LEASE_NOT_FOUND = etcdFault("NotFound", "requested lease not found");
+export const LEASE_EXISTS = etcdFault("FailedPrecondition", "lease already exists");
+export const LEASE_TTL_TOO_LARGE = etcdFault("OutOfRange", "too large lease TTL");
 
 /** Specific to Quorate. */
 export const TOO_MANY_LEASES: StoreFault = {

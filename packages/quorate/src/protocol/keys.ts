@@ -4,6 +4,9 @@
  * would be slow to compare.
  */
 
+/** Sorts after every key, because a key's characters are at most U+00FF. */
+export const AFTER_ALL_KEYS = "\u0100";
+
 /** fromCharCode takes each element as an argument, and the stack is limited. */
 const PART = 1024;
 const SHORT_KEY_BYTES = 128;

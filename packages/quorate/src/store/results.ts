@@ -9,24 +9,13 @@
  */
 
 import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
-import type { FaultCode, StoreFault } from "../protocol/faults.js";
+import { FAULT_NAMES, type StoreFault } from "../protocol/faults.js";
 import { type ResponseHeader, withHeader } from "../protocol/kv/response-codec.js";
 import { ProtobufError, partOf, WireWriter } from "../protocol/wire-format.js";
 
 const DONE = 0x10;
 const REFUSED = 0x11;
 const DONE_HEAD_BYTES = 9;
-
-const CODES: readonly FaultCode[] = [
-  "InvalidArgument",
-  "OutOfRange",
-  "NotFound",
-  "FailedPrecondition",
-  "ResourceExhausted",
-  "PermissionDenied",
-  "Unauthenticated",
-  "Internal",
-];
 
 /** `body` is the response without its header. It may be a view of the result. */
 export type CommandResult =
@@ -71,7 +60,7 @@ export function decodeResult(result: Uint8Array): CommandResult {
     const end = 2 + (result[1] ?? 0);
     const name = decodeUtf8(result.subarray(2, end));
     const message = decodeUtf8(result.subarray(end));
-    const code = CODES.find((each) => each === name);
+    const code = FAULT_NAMES.find((each) => each === name);
     if (code !== undefined && message !== null) return { ok: false, fault: { code, message } };
   }
   throw new ProtobufError("these bytes are no result of a command");

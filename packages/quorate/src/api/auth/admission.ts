@@ -6,7 +6,7 @@ import type { Backend } from "../backend.js";
 import { faultError, NO_LEADER } from "../errors.js";
 import { timeoutOf } from "../store-access.js";
 import type { Authority } from "./authority.js";
-import { isClosedTo, isExposed, PORT_CLOSED } from "./closed-port.js";
+import { isExposed, PORT_CLOSED } from "./closed-port.js";
 import type { Guarded } from "./policies.js";
 
 /** How long a refusal waits for this member to catch up. */
@@ -46,7 +46,7 @@ export class Admission {
   }
 
   isClosedTo(context: CallContext): boolean {
-    return isClosedTo(context, this.#host.authority.state);
+    return !this.#host.authority.state.enabled && isExposed(context);
   }
 
   /** Calls `close` if authentication is disabled while a stream is open on an exposed port. Returns a function that stops this. */

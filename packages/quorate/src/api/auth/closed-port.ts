@@ -2,7 +2,6 @@
  * A client port that other machines can reach is closed while authentication is disabled: it serves only health checks and
  * metrics. Each member decides by its own state, so one that has not yet learned of authentication keeps its port closed.
  */
-import type { AuthState } from "../../store/index.js";
 import type { CallContext } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 
@@ -18,8 +17,4 @@ export const PORT_CLOSED = new GrpcError(GrpcCode.PERMISSION_DENIED, PORT_CLOSED
 
 export function isExposed({ caller }: CallContext): boolean {
   return caller.via?.isExposed === true;
-}
-
-export function isClosedTo(context: CallContext, state: AuthState): boolean {
-  return !state.enabled && isExposed(context);
 }

@@ -44,13 +44,11 @@ export class JsonWebTokens {
     const verified = this.#verified.get(token);
     if (verified !== undefined) return Date.now() < verified.expiresAt ? verified.identity : INVALID_CREDENTIALS;
     if (!TOKEN_SYNTAX.test(token)) return INVALID_CREDENTIALS;
-    let verifying = this.#verifying.get(token);
-    if (verifying === undefined) {
-      verifying = this.#lastVerification.then(() => this.#verify(token)).finally(() => this.#verifying.delete(token));
+    return this.#verifying.getOrInsertComputed(token, () => {
+      const verifying = this.#lastVerification.then(() => this.#verify(token)).finally(() => this.#verifying.delete(token));
       this.#lastVerification = verifying.catch(() => undefined);
-      this.#verifying.set(token, verifying);
-    }
-    return verifying;
+      return verifying;
+    });
   }
 
   async #verify(token: string): Promise<Identity> {

@@ -32,8 +32,7 @@ export class Contenders {
 
   enter(key: Uint8Array): Contender {
     const name = Buffer.from(key).toString("latin1");
-    const entry = this.#keys.get(name) ?? { calls: 0, abandoned: null };
-    this.#keys.set(name, entry);
+    const entry = this.#keys.getOrInsert(name, { calls: 0, abandoned: null });
     entry.calls += 1;
     return {
       leave: async (failed, cleanUp) => {

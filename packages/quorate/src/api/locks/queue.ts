@@ -238,10 +238,8 @@ export class CandidateQueue {
    * case no deletion follows. Resolves early if `signal` is aborted or the history was compacted.
    */
   async #untilOneChanges(keys: readonly Uint8Array[], startRevision: number, signal: AbortSignal): Promise<void> {
-    let wake = (): void => undefined;
-    const changed = new Promise<void>((resolve) => {
-      wake = resolve;
-    });
+    const { promise: changed, resolve } = Promise.withResolvers<void>();
+    const wake = (): void => resolve();
     using _changes = this.#watch(keys, startRevision, true, wake);
     signal.addEventListener("abort", wake, { once: true });
     if (!signal.aborted) await changed;

@@ -6,8 +6,8 @@ import type { DescMethod, MessageInitShape, MessageShape } from "@bufbuild/proto
 import { encode } from "../../protocol/rpc.js";
 import type { CallContext } from "../../transport/context.js";
 import type { Method } from "../../transport/grpc/router.js";
-import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { decodeRequest } from "../pipeline/decode-request.js";
+import { singleRequest } from "../pipeline/service.js";
 
 /** `signal` is aborted when either side ends the call. */
 export type WaitingHandler<M extends DescMethod> = (
@@ -21,25 +21,16 @@ export function waitingCall<M extends DescMethod>({ input, output }: M, handle: 
     kind: "stream",
     open(call) {
       const over = new AbortController();
-      let hasRequest = false;
       const respond = async (request: Uint8Array): Promise<void> => {
         const response = await handle(decodeRequest<M["input"]>(input, request), over.signal, call.context);
         call.send(encode<M["output"]>(output, response));
         call.end();
       };
-      return {
-        message(request) {
-          // Anything after the client's first message is ignored.
-          if (hasRequest) return;
-          hasRequest = true;
-          respond(request).catch((error: unknown) => call.fail(error));
-        },
-        halfClosed() {
-          if (!hasRequest) call.fail(new GrpcError(GrpcCode.INTERNAL, "the request has no message"));
-        },
+      return singleRequest(call, {
+        message: (request) => void respond(request).catch((error: unknown) => call.fail(error)),
         drained() {},
         ended: () => over.abort(),
-      };
+      });
     },
   };
 }

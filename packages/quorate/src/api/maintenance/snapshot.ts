@@ -13,10 +13,6 @@ import { etcdSnapshotChunks } from "./etcd-snapshot.js";
 
 export type SnapshotFormat = "quorate" | "etcd";
 
-function isSnapshotFormat(value: unknown): value is SnapshotFormat {
-  return value === "quorate" || value === "etcd";
-}
-
 /** A client that reads nothing for this long is disconnected, because its stream keeps old data on disk or in memory. */
 const STALL_LIMIT_MS = 300_000;
 /** Each stream in etcd's format keeps the records of its state in memory, even after they are compacted. */
@@ -41,7 +37,7 @@ export class SnapshotService {
   async *#responses(backend: Backend, request: Uint8Array): Responses {
     const { quorateFormat, quorateLocal: local } = decodeRequest(SnapshotRequestSchema, request);
     const format = quorateFormat === "" ? this.#defaultFormat : quorateFormat;
-    if (!isSnapshotFormat(format))
+    if (format !== "quorate" && format !== "etcd")
       throw new GrpcError(GrpcCode.INVALID_ARGUMENT, 'quorate: the snapshot format must be "quorate" or "etcd"');
     if (format === "etcd") return yield* this.#etcdResponses(backend, quorateFormat === "");
     for await (const blob of backend.node.backup({ takenAt: new Date().toISOString(), local }))
@@ -74,19 +70,18 @@ export class SnapshotService {
 
 /** Sends the responses to the call's request as fast as the client reads them. */
 function sending(call: StreamCall, respond: (request: Uint8Array) => Responses, stallLimitMs: number): StreamListener {
-  let continueSending: (() => void) | null = null;
+  let continueSending = (): void => undefined;
   let started = false;
   let ended = false;
-  const release = (): void => {
-    continueSending?.();
-    continueSending = null;
+  const end = (): void => {
+    ended = true;
+    continueSending();
   };
   const giveUp = (): void => {
     call.fail(
       new GrpcError(GrpcCode.ABORTED, `quorate: the backup was not read for ${stallLimitMs / 1000} seconds; take it again`),
     );
-    ended = true;
-    release();
+    end();
   };
   const pump = async (request: Uint8Array): Promise<void> => {
     for await (const response of respond(request)) {
@@ -95,7 +90,7 @@ function sending(call: StreamCall, respond: (request: Uint8Array) => Responses, 
       const stalled = setTimeout(giveUp, stallLimitMs);
       await new Promise<void>((resolve) => {
         continueSending = resolve;
-        if (ended) release();
+        if (ended) resolve();
       });
       clearTimeout(stalled);
       if (ended) return;
@@ -109,10 +104,7 @@ function sending(call: StreamCall, respond: (request: Uint8Array) => Responses, 
   return {
     message: start,
     halfClosed: () => start(new Uint8Array(0)),
-    drained: release,
-    ended: () => {
-      ended = true;
-      release();
-    },
+    drained: () => continueSending(),
+    ended: end,
   };
 }

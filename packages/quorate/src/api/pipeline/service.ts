@@ -2,7 +2,8 @@
 import type { DescMethod, DescService, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { encode, pathOf } from "../../protocol/rpc.js";
 import type { CallContext } from "../../transport/context.js";
-import type { Method } from "../../transport/grpc/router.js";
+import type { Method, StreamCall, StreamListener } from "../../transport/grpc/router.js";
+import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { decodeRequest } from "./decode-request.js";
 import type { RpcEndpoint } from "./pipeline.js";
 
@@ -37,4 +38,21 @@ export function implement<Methods extends DescService["method"]>(
 
 function withCodec({ input, output }: DescMethod, handler: MessageHandler<DescMethod>): Method {
   return { kind: "unary", handle: async (bytes, context) => encode(output, await handler(decodeRequest(input, bytes), context)) };
+}
+
+/** The listener of a stream that takes one request. Anything after the client's first message is ignored. */
+export function singleRequest(call: StreamCall, listener: Omit<StreamListener, "halfClosed">): StreamListener {
+  let hasRequest = false;
+  return {
+    message(request) {
+      if (hasRequest) return;
+      hasRequest = true;
+      listener.message(request);
+    },
+    halfClosed() {
+      if (!hasRequest) call.fail(new GrpcError(GrpcCode.INTERNAL, "the request has no message"));
+    },
+    drained: () => listener.drained(),
+    ended: () => listener.ended(),
+  };
 }

@@ -60,7 +60,7 @@ export async function liveLeases(call: InnerCall): Promise<ReadonlySet<bigint>> 
   return live;
 }
 
-function send<M extends DescMethod>(call: InnerCall, method: M, request: MessageInitShape<M["input"]>): Promise<Reply> {
+export function send<M extends DescMethod>(call: InnerCall, method: M, request: MessageInitShape<M["input"]>): Promise<Reply> {
   return call(method, encode<M["input"]>(method.input, request));
 }
 

@@ -12,6 +12,7 @@ import { alarmCommand, commandOnBehalfOf, encodeCommand, type KvMachine, SYSTEM 
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { Lane } from "../lanes.js";
 import { Poll } from "../poll.js";
+import { settlesWithin } from "../settles-within.js";
 import { type AutoCompaction, type CompactionSchedule, scheduleOf } from "./auto-compaction.js";
 import { freeCompacted } from "./free-compacted.js";
 import { LogPressure } from "./log-pressure.js";
@@ -266,16 +267,6 @@ function factsOf(machine: KvMachine): Facts {
     isSweeping: machine.sweeping,
     isFull: machine.alarms.some(({ type }) => type === "NOSPACE"),
   };
-}
-
-function settlesWithin(work: Promise<unknown>, ms: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => resolve(false), ms);
-    void work.catch(ignore).finally(() => {
-      clearTimeout(timer);
-      resolve(true);
-    });
-  });
 }
 
 /** The node is closing, or there is no leader now. The next check tries again. */

@@ -5,6 +5,7 @@
  */
 import { ProtobufError, putVarint, varintSize, WireReader, WireWriter } from "../wire-format.js";
 import type { DeleteRangeResponse, KeyValue, PutResponse, RangeResponse, ResponseOp, TxnResponse } from "./messages.js";
+import { TXN_DEPTH_LIMIT } from "./request-codec.js";
 
 /** etcdserverpb.ResponseHeader. */
 export interface ResponseHeader {
@@ -22,8 +23,6 @@ export interface Decoded<Response> {
 
 const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 const NOTHING: Uint8Array = new Uint8Array(0);
-/** The maximum nesting depth of responses, which is the same as for requests (request-codec.ts). */
-const DEPTH_LIMIT = 160;
 
 /** Caches the encoded cluster and member IDs, which are the same in every response from a server. */
 let lastIds: { readonly clusterId: bigint; readonly memberId: bigint; readonly bytes: Uint8Array } = {
@@ -194,7 +193,7 @@ function decodeTxnAnswer(
   depth: number,
   revisions: number[],
 ): Decoded<TxnResponse> {
-  if (depth > DEPTH_LIMIT) throw new ProtobufError(`answers are nested more than ${DEPTH_LIMIT} deep`);
+  if (depth > TXN_DEPTH_LIMIT) throw new ProtobufError(`answers are nested more than ${TXN_DEPTH_LIMIT} deep`);
   const reader = new WireReader(bytes, start, end);
   let header = NO_HEADER;
   let succeeded = false;

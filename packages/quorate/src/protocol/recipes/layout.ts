@@ -69,8 +69,7 @@ export function groupLocks(keyValues: readonly KeyValue[], decode: (bytes: Uint8
     const key = decode(each.key);
     if (key.startsWith(HOLDERS_PREFIX)) continue;
     const { kind, name, permits } = parseQueueName(key.slice(0, key.lastIndexOf("/")));
-    const queue = queues.get(`${kind} ${name}`) ?? { kind, name, holders: [], waiters: [] };
-    queues.set(`${kind} ${name}`, queue);
+    const queue = queues.getOrInsert(`${kind} ${name}`, { kind, name, holders: [], waiters: [] });
     const contender = { key, value: decode(each.value), token: each.createRevision, lease: each.lease.toString(16), owner: null };
     (queue.holders.length + queue.waiters.length < permits ? queue.holders : queue.waiters).push(contender);
   }

@@ -5,16 +5,11 @@ import { ChangeRefusal } from "../../api/cluster/changes.js";
 import { NO_LEADER } from "../../api/errors.js";
 import { type Backend, peerSchemeOf } from "../../api/index.js";
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
-import { joined } from "../../api/pipeline/store-calls.js";
-import { Cluster, MemberAddRequestSchema, MemberRemoveRequestSchema } from "../../protocol/gen/cluster_pb.js";
-import {
-  AlarmRequest_AlarmAction,
-  AlarmRequestSchema,
-  Maintenance,
-  SnapshotResponseSchema,
-} from "../../protocol/gen/maintenance_pb.js";
+import { joined, send } from "../../api/pipeline/store-calls.js";
+import { Cluster } from "../../protocol/gen/cluster_pb.js";
+import { AlarmRequest_AlarmAction, Maintenance, SnapshotResponseSchema } from "../../protocol/gen/maintenance_pb.js";
 import { deleteOp, isAtRevision, putOp, type RequestOp } from "../../protocol/index.js";
-import { decode, encode, pathOf } from "../../protocol/rpc.js";
+import { decode, pathOf } from "../../protocol/rpc.js";
 import { AlarmType } from "../../store/index.js";
 import { type CallContext, mappedError } from "../../transport/context.js";
 import type { Routes } from "../../transport/grpc/router.js";
@@ -70,16 +65,16 @@ export async function addMember(
   { address, learner }: Actions["add-member"],
 ): Promise<void> {
   const url = address.includes("://") ? address : `${peerSchemeOf(peerTls)}://${address}`;
-  await call(Cluster.method.memberAdd, encode(MemberAddRequestSchema, { peerURLs: [url], isLearner: learner }));
+  await send(call, Cluster.method.memberAdd, { peerURLs: [url], isLearner: learner });
 }
 
 export async function removeMember(call: InnerCall, id: bigint): Promise<void> {
-  await call(Cluster.method.memberRemove, encode(MemberRemoveRequestSchema, { ID: id }));
+  await send(call, Cluster.method.memberRemove, { ID: id });
 }
 
 export async function disarm(call: InnerCall, memberID: bigint, type: keyof typeof AlarmType): Promise<void> {
   const request = { action: AlarmRequest_AlarmAction.DEACTIVATE, memberID, alarm: AlarmType[type] };
-  await call(Maintenance.method.alarm, encode(AlarmRequestSchema, request));
+  await send(call, Maintenance.method.alarm, request);
 }
 
 export function controlProcess(control: ProcessControl | undefined, { action, name }: Actions["process"]): void {

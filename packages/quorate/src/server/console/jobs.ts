@@ -3,9 +3,8 @@
 import { randomUUID } from "node:crypto";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
-import { joined } from "../../api/pipeline/store-calls.js";
+import { grantLease } from "../../api/pipeline/store-calls.js";
 import { type Gap, loadTickAfter, type Standing, standingOf, type TickAfter } from "../../cron/index.js";
-import { Lease } from "../../protocol/gen/lease_pb.js";
 import {
   type Compare,
   deleteOp,
@@ -30,7 +29,6 @@ import {
   whyJobIsBusy,
   whyPauseCannotChange,
 } from "../../protocol/index.js";
-import { decode, encode } from "../../protocol/rpc.js";
 import { GrpcCode, GrpcError, statusFor } from "../../transport/grpc/status.js";
 import type { Readable } from "./readable.js";
 import { prefixRange, range, readableRange, txn } from "./store-calls.js";
@@ -46,7 +44,7 @@ const MAX_ERROR_LENGTH = 1000;
 const START_TIMEOUT_MS = 5000;
 const POLL_MS = 50;
 /** Removes the request if this member stops before it can withdraw it. */
-const REQUEST_TTL_SECONDS = 10n;
+const REQUEST_TTL_SECONDS = 10;
 
 /** Lists the jobs whose name contains `filter`. Those that the caller may not read affect neither the rows nor the total. */
 export async function listJobs(
@@ -124,11 +122,10 @@ export async function runJob(call: InnerCall, readable: Readable, request: Actio
   const unchanged = seen === null ? [] : [await checkLatestAttempt(call, readable, request)];
   const job = await readJob(call, readable, name, false);
   if (job === null || job.processes.length === 0 || whyJobIsBusy(job, tick) !== null) throw refusalOf(job);
-  const { leaseGrant } = Lease.method;
-  const granted = await call(leaseGrant, encode(leaseGrant.input, { TTL: REQUEST_TTL_SECONDS }));
+  const lease = await grantLease(call, REQUEST_TTL_SECONDS);
   const key = Buffer.from(JOBS_PREFIX + name + JobKey.request);
   const value = Buffer.from(JSON.stringify({ id: randomUUID(), tick } satisfies JobRequest));
-  const success = [putOp({ key, value, lease: decode(leaseGrant.output, joined(granted)).ID }), rangeOp({ key })];
+  const success = [putOp({ key, value, lease }), rangeOp({ key })];
   const [, written] = (await txn(call, { compare: [wasCreatedAt(key, 0), ...unchanged], success })).responses;
   const revision = written?.kind === "range" ? written.response.kvs[0]?.createRevision : undefined;
   if (revision === undefined)

@@ -46,11 +46,11 @@ export async function readPage(
   for (const listed of found.kvs.slice(0, PAGE_KEYS)) {
     const [full] = bytes < READ_BYTES ? (await range(call, { key: listed.key })).kvs : [];
     bytes += full?.value.length ?? 0;
-    const row = { key: base64(listed.key), ...versionOf(full ?? listed, PREVIEW_BYTES) };
+    const row = { key: listed.key.toBase64(), ...versionOf(full ?? listed, PREVIEW_BYTES) };
     rows.push(full === undefined ? { ...row, value: null } : row);
   }
   const next = found.kvs[PAGE_KEYS];
-  return { rows, next: next === undefined ? null : base64(next.key), count: found === same ? null : found.count };
+  return { rows, next: next === undefined ? null : next.key.toBase64(), count: found === same ? null : found.count };
 }
 
 /** Reading backward visits all earlier keys, so the page asks for this only when the user goes back. */
@@ -65,24 +65,13 @@ export async function findPreviousPage(
   const request = { ...prefixRange(prefix), limit: PAGE_KEYS, keysOnly: true, sortOrder: SortOrder.DESCEND };
   const { kvs, more } = await readableRange(call, backward, request);
   const first = kvs.at(-1);
-  return more && first !== undefined ? base64(first.key) : null;
+  return more && first !== undefined ? first.key.toBase64() : null;
 }
 
 function withoutOwnKeys(readable: Readable): Pick<Readable, "within"> {
   const own = prefixRange(Buffer.from(OWN_PREFIX));
-  const around = [
-    { key: Uint8Array.of(0), rangeEnd: own.key },
-    { key: own.rangeEnd, rangeEnd: Uint8Array.of(0) },
-  ];
-  return {
-    within: (wanted) =>
-      readable.within(wanted).flatMap((part) =>
-        intersect(
-          part,
-          around.map(({ key, rangeEnd }) => keyRange(key, rangeEnd)),
-        ),
-      ),
-  };
+  const around = [keyRange(Uint8Array.of(0), own.key), keyRange(own.rangeEnd, Uint8Array.of(0))];
+  return { within: (wanted) => readable.within(wanted).flatMap((part) => intersect(part, around)) };
 }
 
 interface HistoryRequest {
@@ -116,10 +105,6 @@ function versionOf({ version, createRevision, modRevision, lease, value }: KeyVa
     createRevision,
     modRevision,
     lease: lease === 0n ? null : lease.toString(16),
-    value: { bytes: base64(value.subarray(0, maxBytes)), size: value.length },
+    value: { bytes: value.subarray(0, maxBytes).toBase64(), size: value.length },
   };
-}
-
-function base64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
 }

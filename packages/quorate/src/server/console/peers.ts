@@ -81,14 +81,13 @@ export class Peers {
   }
 
   #refresh(peer: Peer, token: string | null): Tracked {
-    const tracked = this.#tracked.get(peer.id) ?? {
+    const tracked = this.#tracked.getOrInsert(peer.id, {
       history: new SampleHistory(),
       report: "it has not responded yet",
       reportedAt: null,
       askedAt: Number.NEGATIVE_INFINITY,
       asking: null,
-    };
-    this.#tracked.set(peer.id, tracked);
+    });
     if (tracked.asking !== null || performance.now() - tracked.askedAt < MIN_INTERVAL_MS) return tracked;
     tracked.askedAt = performance.now();
     tracked.asking = this.#ask(peer, tracked, token).finally(() => {

@@ -2,23 +2,9 @@
  * The keys that the caller of a console request may read. The server denies a range unless all of it is permitted, so the console
  * narrows its requests to these ranges. It also uses them to filter the lease table, which it reads directly.
  */
-import { compareKeys, keyToBytes } from "../../protocol/keys.js";
-import {
-  Access,
-  AFTER_ALL_KEYS,
-  ANONYMOUS,
-  type AuthState,
-  type KeyRange,
-  keyRange,
-  merged,
-  PermissionType,
-} from "../../store/index.js";
+import { AFTER_ALL_KEYS, type KeyRange as ByteRange, compareKeys, keyToBytes } from "../../protocol/keys.js";
+import { Access, ANONYMOUS, type AuthState, type KeyRange, keyRange, merged, PermissionType } from "../../store/index.js";
 import type { CallContext } from "../../transport/context.js";
-
-export interface ByteRange {
-  readonly key: Uint8Array;
-  readonly rangeEnd: Uint8Array;
-}
 
 export class Readable {
   /** The caller has the root role, or authentication is disabled. */

@@ -30,7 +30,6 @@ export function peek<T>({ node }: Backend, query: (machine: KvMachine) => T): Pr
 export class Recorder {
   readonly #server: ObservedServer;
   readonly #history = new SampleHistory();
-  readonly #traffic: ReadonlyMap<string, PeerTraffic>;
   /** When each peer's count of received bytes was last seen to change. This costs a message nothing, unlike reading the clock. */
   readonly #lastActivity = new WeakMap<PeerTraffic, { readonly bytes: number; readonly at: number }>();
   #syncs = { count: 0, totalMs: 0 };
@@ -40,7 +39,6 @@ export class Recorder {
 
   constructor(server: ObservedServer) {
     this.#server = server;
-    this.#traffic = server.traffic;
   }
 
   synced(path: string, seconds: number): void {
@@ -90,7 +88,7 @@ export class Recorder {
         name,
         connected,
         matchIndex,
-        silentMs: this.#silentMs(this.#traffic.get(name)),
+        silentMs: this.#silentMs(this.#server.traffic.get(name)),
       })),
       samples: this.#history.latest(seconds),
     };
@@ -107,7 +105,7 @@ export class Recorder {
   async #sample(): Promise<void> {
     const backend = this.#server.backend();
     if (backend === null) return;
-    for (const traffic of this.#traffic.values()) this.#silentMs(traffic);
+    for (const traffic of this.#server.traffic.values()) this.#silentMs(traffic);
     const time = Math.round(Date.now() / 1000);
     const at = performance.now();
     const { currentTerm: term, lastApplied } = backend.status();

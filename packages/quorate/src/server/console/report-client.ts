@@ -14,6 +14,7 @@ import {
 } from "@quorate/raft/internal";
 import { z } from "zod";
 import { Agent, request } from "../../transport/http/node-http.js";
+import { readText } from "../../transport/http/route.js";
 import type { ServerOptions } from "../options/table.js";
 import { HISTORY_SECONDS } from "./samples.js";
 import type { MemberReport } from "./wire.js";
@@ -111,7 +112,8 @@ export class ReportClient {
         });
         sent.once("response", resolve).on("error", reject).end(JSON.stringify({ seconds }));
       });
-      const body = await readBody(response);
+      const body = await readText(response, MAX_REPORT_BYTES);
+      if (body === null) throw new Error(`the response exceeds ${MAX_REPORT_BYTES} bytes`);
       if (response.statusCode === 404) return "its console is not enabled";
       if (body.includes("user name is empty")) return "it requires a token: log in with a password to see its details";
       if (response.statusCode !== 200) return `${clientUrl} responded with ${response.statusCode}: ${body.trim().slice(0, 300)}`;
@@ -159,15 +161,4 @@ function authoritiesWith(texts: readonly string[]): readonly X509Certificate[] {
   publicAuthorities ??= rootCertificates.map((pem) => new X509Certificate(pem));
   const blocks = texts.join("").match(/-----BEGIN ([A-Z0-9 ]*CERTIFICATE)-----[^-]*-----END \1-----\n/g) ?? [];
   return [...blocks.map((pem) => new X509Certificate(pem)), ...publicAuthorities];
-}
-
-async function readBody(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > MAX_REPORT_BYTES) throw new Error(`the response exceeds ${MAX_REPORT_BYTES} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString("utf8");
 }

@@ -13,8 +13,8 @@ import {
   type TxnResponse,
   txnRequest,
 } from "../../protocol/index.js";
-import { endOfPrefix } from "../../protocol/keys.js";
-import type { ByteRange, Readable } from "./readable.js";
+import { endOfPrefix, type KeyRange } from "../../protocol/keys.js";
+import type { Readable } from "./readable.js";
 
 const RANGES_PER_TURN = 64;
 
@@ -27,7 +27,7 @@ export async function range(call: InnerCall, request: Asking<RangeRequest>): Pro
 export async function readableRange(
   call: InnerCall,
   readable: Pick<Readable, "within">,
-  request: Asking<RangeRequest> & ByteRange & { readonly limit: number },
+  request: Asking<RangeRequest> & KeyRange & { readonly limit: number },
 ): Promise<RangeResponse> {
   const kvs: KeyValue[] = [];
   let count = 0;
@@ -47,6 +47,6 @@ export async function txn(call: InnerCall, request: Partial<TxnRequest>): Promis
 }
 
 /** The range of all keys that start with `prefix`. */
-export function prefixRange(prefix: Uint8Array): ByteRange {
+export function prefixRange(prefix: Uint8Array): KeyRange {
   return { key: prefix.length === 0 ? Uint8Array.of(0) : prefix, rangeEnd: endOfPrefix(prefix) };
 }

@@ -6,6 +6,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { MEMBER_STARTING, SERVER_STOPPED } from "../../api/errors.js";
 import type { Endpoint, HttpEndpoint } from "../../api/index.js";
+import { settlesWithin } from "../../api/settles-within.js";
 import type { CallContext } from "../../transport/context.js";
 import type { CallHost } from "../../transport/grpc/session.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
@@ -79,7 +80,7 @@ export class Gateway {
     const calls = [...this.#calls.values()].flatMap((ofConnection) => [...ofConnection]);
     if (calls.length === 0) return;
     for (const call of calls) if (call.isInterruptible) call.fail(SERVER_STOPPED);
-    await within(graceMs, Promise.all(calls.map((call) => call.finished)));
+    await settlesWithin(Promise.all(calls.map((call) => call.finished)), graceMs);
   }
 
   #preflight({ metadata }: CallContext): HttpResponse {
@@ -119,7 +120,7 @@ export class Gateway {
     }
     calls.add(call);
     this.#host.calls += 1;
-    if (this.#ready !== null) await within(START_WAIT_MS, Promise.race([this.#ready, call.finished]));
+    if (this.#ready !== null) await settlesWithin(Promise.race([this.#ready, call.finished]), START_WAIT_MS);
     if (this.#ready === null) call.start();
     else call.fail(MEMBER_STARTING);
     await call.finished;
@@ -153,13 +154,4 @@ export class Gateway {
 function chargedHeaderBytes({ rawHeaders, url = "" }: IncomingMessage): number {
   const bytes = rawHeaders.reduce((sum, text) => sum + text.length, url.length);
   return bytes > FREE_HEADER_BYTES ? bytes : 0;
-}
-
-async function within(milliseconds: number, work: Promise<unknown>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise((resolve) => {
-    timer = setTimeout(resolve, milliseconds);
-  });
-  await Promise.race([work, timeout]);
-  clearTimeout(timer);
 }

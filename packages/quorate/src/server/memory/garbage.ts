@@ -21,8 +21,8 @@ export function allowV8Flags(): void {
  */
 export function collectEarly(bytes: number): () => void {
   setV8Flag?.("--expose-gc");
-  const collect: unknown = runInNewContext("globalThis.gc");
-  if (!isCallable(collect)) return () => undefined;
+  const collect = runInNewContext("globalThis.gc") as (() => void) | undefined;
+  if (typeof collect !== "function") return () => undefined;
   let left = getHeapStatistics().external_memory;
   const timer = setInterval(() => {
     const now = getHeapStatistics().external_memory;
@@ -33,10 +33,6 @@ export function collectEarly(bytes: number): () => void {
   }, CHECK_INTERVAL_MS);
   timer.unref();
   return () => clearInterval(timer);
-}
-
-function isCallable(value: unknown): value is () => void {
-  return typeof value === "function";
 }
 
 const ADJUST_EVERY_MS = 1000;

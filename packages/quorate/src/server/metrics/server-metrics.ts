@@ -111,9 +111,7 @@ export class ServerMetrics implements HealthTally {
   }
 
   #roundTripsOf(peer: PeerTraffic): Histogram {
-    const histogram = this.#roundTrips.get(peer) ?? new Histogram(doubling(0.0001, 16));
-    this.#roundTrips.set(peer, histogram);
-    return histogram;
+    return this.#roundTrips.getOrInsertComputed(peer, () => new Histogram(doubling(0.0001, 16)));
   }
 }
 

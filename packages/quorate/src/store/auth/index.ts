@@ -12,7 +12,7 @@ export {
   identityPrefix,
   SYSTEM,
 } from "./identity.js";
-export { AFTER_ALL_KEYS, type KeyRange, keyRange, merged } from "./key-ranges.js";
+export { type KeyRange, keyRange, merged } from "./key-ranges.js";
 export { AuthLimits } from "./limits.js";
 export { type AuthRecordFields, authCommand, decodeAuthRecord, encodeAuthRecord } from "./records.js";
 export { AuthState, type Login, MAX_LOGINS, ROOT, remember, sortedNames } from "./state.js";

@@ -1,5 +1,5 @@
 /** Decides whether a user's roles, taken together, cover a range of keys. Keys are strings, as in protocol/keys.ts. */
-import { compareKeys, isOpenEnd, keyFromBytes } from "../../protocol/keys.js";
+import { AFTER_ALL_KEYS, compareKeys, isOpenEnd, keyFromBytes } from "../../protocol/keys.js";
 import { PermissionType, type RoleData } from "./data.js";
 
 export type Operation = "read" | "write";
@@ -9,9 +9,6 @@ export interface KeyRange {
   readonly low: string;
   readonly high: string;
 }
-
-/** Sorts after every key, because a key's characters are at most U+00FF. */
-export const AFTER_ALL_KEYS = "\u0100";
 
 /** Roles are immutable, so their ranges are computed once. */
 const rangesByRole = new WeakMap<RoleData, Readonly<Record<Operation, readonly KeyRange[]>>>();

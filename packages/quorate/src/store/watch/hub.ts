@@ -44,10 +44,7 @@ export class WatchHub implements HistoryObserver {
   }
 
   remove(watcher: Watcher): void {
-    const { owner } = placed(watcher);
-    owner?.delete(placed(watcher));
-    placed(watcher).owner = null;
-    placed(watcher).over = true;
+    placed(watcher).end();
   }
 
   /** Resumes delivery to a watcher whose listener had rejected events. */

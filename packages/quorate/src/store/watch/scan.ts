@@ -206,7 +206,7 @@ export class Scan {
     largest.events = null;
     this.touched = this.touched.filter((group) => group !== largest);
     for (const watcher of [...largest.members]) {
-      this.end(watcher);
+      watcher.end();
       watcher.listener.tooLarge(this.reading);
     }
   }
@@ -260,12 +260,6 @@ export class Scan {
       }
     }
     return true;
-  }
-
-  private end(watcher: PlacedWatcher): void {
-    watcher.owner?.delete(watcher);
-    watcher.owner = null;
-    watcher.over = true;
   }
 
   private forget(): void {

@@ -1,5 +1,5 @@
 /** Watchers, and what they watch. */
-import { isOpenEnd, keyFromBytes } from "../../protocol/keys.js";
+import { AFTER_ALL_KEYS, isOpenEnd, keyFromBytes } from "../../protocol/keys.js";
 
 /** The events that a watcher wants. Watchers with the same interest share the encoded events. */
 export interface Interest {
@@ -10,9 +10,6 @@ export interface Interest {
   readonly deletes: boolean;
   readonly previous: boolean;
 }
-
-/** Sorts after every key, because a key's characters are at most U+00FF. */
-const AFTER_ALL_KEYS = "\u0100";
 
 /** `rangeEnd` as in a request. Null: the range is empty. */
 export function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): Pick<Interest, "low" | "high"> | null {
@@ -60,5 +57,11 @@ export class PlacedWatcher implements Watcher {
     this.startRevision = startRevision;
     this.next = next;
     this.listener = listener;
+  }
+
+  end(): void {
+    this.owner?.delete(this);
+    this.owner = null;
+    this.over = true;
   }
 }

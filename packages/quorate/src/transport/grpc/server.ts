@@ -16,7 +16,6 @@ import { type GrpcRequest, serviceOf } from "./request.js";
 import type { Method, Routes } from "./router.js";
 import { type CallHost, type Fallback, Session } from "./session.js";
 import { GrpcCode, GrpcError } from "./status.js";
-import type { OpenStream } from "./stream-call.js";
 import { UnreadResponses } from "./unread.js";
 
 export interface GrpcLimits {
@@ -76,11 +75,11 @@ export interface ServedMethod {
 export class GrpcServer {
   /** By path. */
   readonly methods: ReadonlyMap<string, ServedMethod>;
+  /** The limits and budgets, which the JSON gateway shares. */
+  readonly host: CallHost;
   readonly #limits: GrpcLimits;
   readonly #stopError: GrpcError;
   readonly #connections = new Set<Connection<GrpcRequest>>();
-  readonly #streams = new Set<OpenStream>();
-  readonly #host: CallHost;
   readonly #caller: Caller | undefined;
   #isStopping = false;
   #onLastClosed: (() => void) | null = null;
@@ -90,7 +89,7 @@ export class GrpcServer {
     this.#caller = options.caller;
     this.#limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits };
     this.#stopError = options.stopError ?? new GrpcError(GrpcCode.UNAVAILABLE, "the server is stopping");
-    this.#host = {
+    this.host = {
       methods: this.methods,
       services: new Set(Array.from(options.routes.keys(), serviceOf)),
       maxReceiveBytes: this.#limits.maxReceiveBytes,
@@ -99,7 +98,7 @@ export class GrpcServer {
       budget: new ReceiveBudget(this.#limits.maxUnfinishedBytes),
       unread: new UnreadResponses(this.#limits.maxUnreadBytes),
       deadlines: new CallDeadlines(),
-      streams: this.#streams,
+      streams: new Set(),
       calls: 0,
       overloadError: options.overloadError ?? new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "too many requests"),
       isLeader: options.isLeader ?? (() => false),
@@ -107,14 +106,9 @@ export class GrpcServer {
     };
   }
 
-  /** The limits and budgets, which the JSON gateway shares. */
-  get host(): CallHost {
-    return this.#host;
-  }
-
   /** Open calls, and cancelled ones that the server still works on. */
   get calls(): number {
-    return this.#host.calls;
+    return this.host.calls;
   }
 
   /** Takes over a socket that speaks HTTP/2 from its first byte (which may have been unshifted). */
@@ -123,7 +117,7 @@ export class GrpcServer {
       this.#connections.delete(connection);
       if (this.#connections.size === 0) this.#onLastClosed?.();
     };
-    const session = new Session(this.#host, this.#caller ?? callerOf("grpc", socket), onClosed, fallback);
+    const session = new Session(this.host, this.#caller ?? callerOf("grpc", socket), onClosed, fallback);
     const connection = new Connection(socket, session, {
       maxConcurrentStreams: this.#limits.maxConcurrentStreams,
       streamWindowBytes: STREAM_WINDOW_BYTES,
@@ -139,7 +133,7 @@ export class GrpcServer {
   /** Ends streaming calls, gives unary ones `graceMs` to finish, and then closes the rest. */
   async stop(graceMs: number): Promise<void> {
     this.#isStopping = true;
-    for (const stream of this.#streams) stream.fail(this.#stopError);
+    for (const stream of this.host.streams) stream.fail(this.#stopError);
     if (this.#connections.size === 0) return;
     const closed = new Promise<void>((resolve) => {
       this.#onLastClosed = resolve;
@@ -154,6 +148,6 @@ export class GrpcServer {
 
   #refusal(): GrpcError | null {
     if (this.#isStopping) return this.#stopError;
-    return this.#host.calls >= this.#limits.maxCalls ? this.#host.overloadError : null;
+    return this.host.calls >= this.#limits.maxCalls ? this.host.overloadError : null;
   }
 }

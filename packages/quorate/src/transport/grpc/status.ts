@@ -47,24 +47,7 @@ export function statusFor(error: unknown): GrpcError {
  * are returned unchanged.
  */
 export function encodeGrpcMessage(message: string): string {
-  if (isPlain(message)) {
-    return message;
-  }
-  let encoded = "";
-  for (const byte of Buffer.from(message, "utf8")) {
-    encoded += byte >= 0x20 && byte <= 0x7e && byte !== 0x25 ? String.fromCharCode(byte) : `%${hex(byte)}`;
-  }
-  return encoded;
-}
-
-function isPlain(text: string): boolean {
-  for (let at = 0; at < text.length; at++) {
-    const unit = text.charCodeAt(at);
-    if (unit < 0x20 || unit > 0x7e || unit === 0x25) {
-      return false;
-    }
-  }
-  return true;
+  return message.replaceAll(/%|[^\x20-\x7e]+/g, (text) => Array.from(Buffer.from(text), (byte) => `%${hex(byte)}`).join(""));
 }
 
 function hex(byte: number): string {

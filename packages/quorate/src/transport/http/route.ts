@@ -73,3 +73,15 @@ export function textResponse(status: number, line: string): HttpResponse {
 export function jsonResponse(status: number, value: unknown): HttpResponse {
   return { status, type: "application/json", body: JSON.stringify(value) };
 }
+
+/** Resolves with the body of a request or response, or with null if it exceeds `maxBytes`. */
+export async function readText(message: IncomingMessage, maxBytes: number): Promise<string | null> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of message as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > maxBytes) return null;
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString("utf8");
+}

@@ -5,7 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { callerOf } from "../caller.js";
 import { type CallContext, type Caller, mappedError } from "../context.js";
 import { GrpcCode, GrpcError } from "../grpc/status.js";
-import { type HttpResponse, type HttpRoute, httpStatusOf, textResponse } from "./route.js";
+import { type HttpResponse, type HttpRoute, httpStatusOf, readText, textResponse } from "./route.js";
 
 const NOT_FOUND = textResponse(404, "404 page not found");
 /**
@@ -77,19 +77,12 @@ function targetOf(target: string): { readonly pathname: string; readonly query: 
 }
 
 async function readBody(request: IncomingMessage, maxBytes: number): Promise<string | null> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
   try {
-    for await (const chunk of request as AsyncIterable<Buffer>) {
-      bytes += chunk.length;
-      if (bytes > maxBytes) return null;
-      chunks.push(chunk);
-    }
+    return await readText(request, maxBytes);
   } catch {
     // Not a bug in the handler, so it must not be logged as one.
     throw new GrpcError(GrpcCode.CANCELLED, "the client disconnected before the request was complete");
   }
-  return Buffer.concat(chunks).toString("utf8");
 }
 
 async function send(response: ServerResponse, { status, type, body, headers: extra }: HttpResponse): Promise<void> {

@@ -168,10 +168,6 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
     this.sender.control(FrameType.PING, 0, 0, PING_PAYLOAD);
   }
 
-  giveUp(): void {
-    this.#socket.destroy();
-  }
-
   #received(chunk: Buffer): void {
     if (this.#isOver) return;
     this.receivedAt = performance.now();

@@ -12,7 +12,7 @@ export interface Watched {
   /** When the peer last sent anything (`performance.now()`). */
   readonly receivedAt: number;
   ask(): void;
-  giveUp(): void;
+  destroy(): void;
 }
 
 export class KeepAlive {
@@ -34,23 +34,23 @@ export class KeepAlive {
   }
 
   #wait(ms: number): NodeJS.Timeout {
-    return setTimeout(check, Math.max(1, Math.ceil(ms)), this).unref();
+    return setTimeout(() => this.#check(), Math.max(1, Math.ceil(ms))).unref();
   }
 
-  check(): void {
+  #check(): void {
     // Timers run before sockets are read, so after a pause of this process, the response may have arrived but not been read yet.
-    if (this.#isPingPending) setImmediate(decide, this);
-    else this.decide();
+    if (this.#isPingPending) setImmediate(() => this.#decide());
+    else this.#decide();
   }
 
   get #isPingPending(): boolean {
     return this.#askedAt !== null && this.#peer.receivedAt < this.#askedAt;
   }
 
-  decide(): void {
+  #decide(): void {
     if (this.#isStopped) return;
     if (this.#isPingPending) {
-      this.#peer.giveUp();
+      this.#peer.destroy();
       return;
     }
     const { idleMs, pingTimeoutMs } = this.#options;
@@ -64,12 +64,4 @@ export class KeepAlive {
     this.#peer.ask();
     this.#timer = this.#wait(pingTimeoutMs);
   }
-}
-
-function check(keepAlive: KeepAlive): void {
-  keepAlive.check();
-}
-
-function decide(keepAlive: KeepAlive): void {
-  keepAlive.decide();
 }

@@ -86,10 +86,7 @@ export class HeaderEncoder {
 }
 
 function prepareCommon(header: HeaderToSend): PreparedField {
-  const key = `${header.name}: ${header.value}`;
-  const known = commonFields.get(key) ?? prepare(header);
-  commonFields.set(key, known);
-  return known;
+  return commonFields.getOrInsertComputed(`${header.name}: ${header.value}`, () => prepare(header));
 }
 
 function prepare({ name, value, isCommon = false }: HeaderToSend): PreparedField {
