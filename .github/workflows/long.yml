@@ -49,7 +49,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
       - uses: mamba-org/setup-micromamba@v2
         with:
@@ -57,7 +57,7 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
       - name: Install the compilers for etcd's clients
         run: |
-          micromamba create --yes --prefix /opt/clients --channel conda-forge python rust openjdk maven
+          micromamba create --yes --prefix /opt/clients --channel conda-forge python=3.15 rust=1.100 openjdk=25 maven=3.10
           echo /opt/clients/bin >> "$GITHUB_PATH"
       # The checkout belongs to the runner's user, not to the container's.
       - run: git config --global --add safe.directory '*'

@@ -75,7 +75,7 @@ tokio = { version = "1", features = ["macros", "rt-multi-thread", "time"] }
 tokio-stream = "0.1"
 tonic = { version = "=${RUST_VERSION}", default-features = false, features = ["channel", "codegen"] }`;
     const target = `[[bin]]\nname = "client"\npath = "client.rs"`;
-    const head = `[package]\nname = "client"\nversion = "0.0.0"\nedition = "2024"`;
+    const head = `[package]\nname = "client"\nversion = "0.0.0"\nedition = "2024"\nrust-version = "1.100"`;
     writeFileSync(join(folder, "Cargo.toml"), `${head}\n${target}\n[dependencies]\n${dependencies}\n`);
     copyFileSync(join(sources, "client.rs"), join(folder, "client.rs"));
     run("cargo", ["build", "--quiet"], folder);

@@ -78,8 +78,10 @@ it(`${REPLAYED.length} seeds replay identically`, UNLIMITED, async () => {
   }
 });
 
-it.skipIf(COUNT < COVERAGE_SEEDS)("the seeds reach every fault, and every case of the rule", UNLIMITED, async () => {
-  const missing = new Set(SITUATIONS);
-  for (const seed of SEEDS) for (const situation of (await firstRunOf(seed)).reached) missing.delete(situation);
-  expect([...missing]).toEqual([]);
-});
+// Only the client-simulation suite runs enough seeds for this test.
+if (COUNT >= COVERAGE_SEEDS)
+  it("the seeds reach every fault, and every case of the rule", UNLIMITED, async () => {
+    const missing = new Set(SITUATIONS);
+    for (const seed of SEEDS) for (const situation of (await firstRunOf(seed)).reached) missing.delete(situation);
+    expect([...missing]).toEqual([]);
+  });
