@@ -6,8 +6,10 @@
  *       while (root.isUp && list.awaitsRestore(name)) yield* call.pause({ explain });
  *     }, settle);
  *
- * 1. A timeout or an abort throws inside the task, at the step in progress, so `finally` cleans up. After an abort, no step starts.
- * 2. Only the call's own steps can be interrupted. The task runs a disk operation with `perform` or `call`, so that it always finishes.
+ * 1. A timeout or an abort throws inside the task, at the step in progress, so `finally` cleans up. After an abort, no step
+ *    starts.
+ * 2. Only the call's own steps can be interrupted. The task runs a disk operation with `perform` or `call`, so that it always
+ *    finishes.
  * 3. A step that throws while it starts also throws inside the task.
  */
 import type { Micros } from "../../core/types.js";
@@ -30,7 +32,7 @@ export interface Limit {
 interface Pause extends Limit {
   /** By default, a heartbeat interval. */
   readonly duration?: Micros | undefined;
-  /** Notifying it ends the pause. */
+  /** Notifying these listeners ends the pause. */
   readonly endsEarly?: Listeners;
 }
 
@@ -55,7 +57,7 @@ export class AbortableCall {
   /** One for each step in progress. There are several under `together`. */
   readonly #onAbort: Listeners = new Set();
 
-  /** `node` has the clock, and a pause ends when it stops. */
+  /** `node` provides the clock, and a pause ends when that node stops. */
   constructor(node: Group, { expiresAt = Number.POSITIVE_INFINITY, explain = beforeRequest }: Limit = {}) {
     this.#node = node;
     this.expiresAt = expiresAt;
@@ -67,7 +69,7 @@ export class AbortableCall {
     return msUntil(this.#node, this.expiresAt);
   }
 
-  /** With an error, the steps throw that error instead of their own. The first abort counts. */
+  /** With an error, the steps throw that error instead of their own. Only the first abort counts. */
   abort(reason: Error | "aborted"): void {
     this.#abort ??= reason;
     notify(this.#onAbort);
@@ -83,7 +85,7 @@ export class AbortableCall {
     return this.#step(start, null);
   }
 
-  /** Runs an operation, and gives it up on a timeout or an abort. */
+  /** Runs an operation, and abandons it on a timeout or an abort. */
   wait<T>(start: Start<T>, { expiresAt = this.expiresAt, explain = this.#explain }: Limit = {}): Task<T> {
     return this.#step(start, { expiresAt, explain });
   }
@@ -117,7 +119,7 @@ export class AbortableCall {
     }
   }
 
-  /** Waits for a call of its own, which goes on even if this one times out or is aborted. */
+  /** Runs `body` as a separate call, which continues even if this call times out or is aborted. */
   detached<T>(body: (call: AbortableCall) => Task<T>, limit?: Limit): Task<T> {
     return this.wait((done) => runTask(() => body(new AbortableCall(this.#node, limit)), done));
   }
@@ -205,7 +207,7 @@ export function msUntil({ clock }: Group, expiresAt: Micros): number {
   return Math.max(1, (expiresAt - clock.now()) / 1000);
 }
 
-/** The start of an error's message. */
+/** The prefix of the error message for each cause. */
 export const CAUSE_OF: Readonly<Record<Interruption, string>> = {
   aborted: "the signal was aborted",
   timeout: "timeoutMs elapsed",

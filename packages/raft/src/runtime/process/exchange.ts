@@ -1,9 +1,9 @@
 /**
  * Sends and receives the notes in ../wire/host-notes.ts, for all parts of a process.
  *
- * 1. A note to this process itself is delivered at once. Any other note is dropped unless its connection takes it.
- * 2. So `ask` repeats a request, with the same ID, and whoever serves it must tolerate that.
- * 3. Request IDs grow, even across restarts, so a response can never be taken for that of a later request.
+ * 1. A note to this process itself is delivered at once. Any other note is dropped unless its connection accepts it.
+ * 2. `ask` therefore repeats a request with the same ID, and its handler must tolerate duplicates.
+ * 3. Request IDs increase, even across restarts, so a response is never mistaken for the response to a later request.
  */
 import { invariant } from "../../core/invariants.js";
 import type { MemberId, Micros } from "../../core/types.js";
@@ -25,7 +25,7 @@ export type Question<Kind extends RequestKind> = { readonly kind: Kind } & Witho
 export type Respond<Kind extends RequestKind> = (...responses: readonly Omit<ResponseTo<Kind>, "kind" | "requestId">[]) => void;
 
 export interface Rounds<Response> {
-  /** Whom to ask in the next round. */
+  /** The hosts to ask in the next round. */
   readonly hosts: () => readonly MemberId[];
   /** The duration of a round, by default a heartbeat interval. */
   readonly repeatEvery?: Micros;

@@ -1,6 +1,6 @@
 /**
- * The notes that processes exchange through ../process/exchange.ts. They are sent as group 0. A standalone node uses only the purge's.
- * A row defines a note's number, layout and type. A new one also needs a row in features.ts.
+ * The notes that processes exchange through ../process/exchange.ts. They are sent as group 0. A standalone node uses only the
+ * purge notes. A row defines a note's number, layout and type. A new one also needs a row in features.ts.
  */
 import { MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
 import { MAX_GROUP_NAME_BYTES, MAX_ZONE_BYTES } from "../api/options.js";
@@ -53,7 +53,9 @@ export const stopReport = struct({
   group: u32,
   /** Null if the host knows nothing of the group's log. */
   log: optional<GroupReport>(groupReport),
-  /** False if the host may have acknowledged entries that `log` does not cover, as when its log is damaged or was never loaded. */
+  /**
+   * False if the host may have acknowledged entries that `log` does not cover, as when its log is damaged or was never loaded.
+   */
   isComplete: flag,
   /** The leader that may still hold a lease on the host's promise: "" if that could be any, and null if there is none. */
   promisedTo: optional(memberId),
@@ -91,8 +93,8 @@ export const HOST_NOTES = {
   groupsRequest: request(75, "groupsResponse", {}),
   groupsQuery: request(79, "groupsResponse", { groups: u32List(MAX_QUERIED) }),
   /**
-   * Asks for the groups that the recipient leads, with all their members in place of the voters. It reports only leaders that were
-   * confirmed after it had applied this index of the list.
+   * Asks for the groups that the recipient leads, with all their members in place of the voters. It reports only leaders that
+   * were confirmed after it had applied this index of the list.
    */
   leadersQuery: request(83, "groupsResponse", { revision: u64 }),
   /** Precedes a response. */
@@ -130,7 +132,9 @@ export const HOST_NOTES = {
   /** Responds that the sender no longer gets calls. */
   idle: note(102, {}),
 
-  /** Asks the leaders of these groups whether the sender may delete its data (host/lifecycle/exclusions.ts). Only a yes is sent. */
+  /**
+   * Asks the leaders of these groups whether the sender may delete its data (host/lifecycle/exclusions.ts). Only a yes is sent.
+   */
   exclusionQuery: request(105, "excluded", { groups: u32List(MAX_QUERIED) }),
   excluded: response(106, { subject: u32, tombstone: TOMBSTONE }),
 

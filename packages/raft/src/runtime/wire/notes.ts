@@ -1,4 +1,7 @@
-/** The notes that groups and processes exchange, with their numbers and layouts. host-notes.ts and routed-notes.ts have the others. */
+/**
+ * The notes that groups and processes exchange, with their numbers and layouts. host-notes.ts and routed-notes.ts have the
+ * others.
+ */
 
 import { DecodeError } from "../../core/bytes.js";
 import type { Configuration } from "../../core/membership/configuration.js";
@@ -90,7 +93,9 @@ export interface PeerLog {
 }
 
 export const MAX_FAILURE_CHARACTERS = 2000;
-/** A leader ignores further mismatches. It records only the first one between two members, so few clusters can reach this limit. */
+/**
+ * A leader ignores further mismatches. It records only the first one between two members, so few clusters can reach this limit.
+ */
 export const MAX_MISMATCHES = 8;
 /** A run of checksums never spans two blocks of entries. */
 const MAX_RUN_CHECKSUMS = 256;
@@ -135,8 +140,8 @@ export const PROCESS_NOTES = {
   address: note(67, { address }),
   alive: note(69, {}),
   /**
-   * A liveness message that also shows how far its sender lags behind. Each time is only compared with the clock that it came from.
-   * The sender has reacted to everything that preceded the recipient's echo whose `sentAt` is `handledThrough`.
+   * A liveness message that also shows how far its sender lags behind. Each time is only compared with the clock that it came
+   * from. The sender has reacted to everything that preceded the recipient's echo whose `sentAt` is `handledThrough`.
    */
   echo: note(81, { sentAt: u64, handledThrough: u64 }),
 };

@@ -504,7 +504,7 @@ describe("without a call", () => {
     expect(world.holding(SECRET, "c")).toEqual([]);
   });
 
-  test("a pass that could not finish is reported, and repeated within the period", () => {
+  test("a scrub that could not finish is reported, and repeated within the period", () => {
     const world = new World({ ...DEFAULT_LOG, purgePeriodMs: 64_000 }, "a");
     world.supersede("g");
     const { virtualDisk } = world.at("a");
@@ -540,7 +540,7 @@ describe("objects", () => {
     if (how === "purge") expect([world.purge(), await repeat()]).toEqual([NOTHING_LEFT, 1]);
     else world.run(24 * HOUR_MS);
     expect([world.holding(SECRET), world.holding(NAME)]).toEqual([[], []]);
-    // The last key expires, and the passes end.
+    // The last key expires, and the scrubs end.
     world.run(26 * HOUR_MS);
     const { operations } = world;
     world.run(24 * HOUR_MS);

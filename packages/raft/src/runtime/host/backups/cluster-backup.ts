@@ -4,9 +4,9 @@
  * 1. The backup has every write that was acknowledged before it began, or names the groups that it lacks. So it reads the group list
  *    linearizably, and a repetition saves every group again.
  * 2. A complete backup is never overwritten. A repetition of an incomplete one keeps the earlier file of a group that it cannot save.
- * 3. A local backup needs no quorum. It takes each group from the replica with the most up-to-date log. Its last round settles for an
- *    older one, and then lists the group as missing too. It is incomplete if this host's list may lack groups, and never takes a group's
- *    absence for its removal.
+ * 3. A local backup needs no quorum. It takes each group from the replica with the most up-to-date log. Its last round settles
+ *    for an older one, and then lists the group as missing too. It is incomplete if this host's list may lack groups, and never
+ *    mistakes a group's absence for its removal.
  */
 import { invariant } from "../../../core/invariants.js";
 import type { MemberId } from "../../../core/types.js";

@@ -2,9 +2,9 @@
  * Moves backups between hosts. A *transfer* runs a job on another host, or on this one, and the two take turns to send a chunk. So each
  * side holds one chunk at a time, and a slow disk slows the other side down.
  *
- * All notes use the bulk connections, which deliver them in order, and none is sent twice, so a transfer does not use `Exchange.ask`.
- * The caller pings the job regularly. If the
- * ping finds the job idle although the caller still waits, a note was lost with its connection, and the transfer fails.
+ * All notes use the bulk connections, which deliver them in order, and none is sent twice, so a transfer does not use
+ * `Exchange.ask`. The caller pings the job regularly. If the ping finds the job idle although the caller still waits, a note was
+ * lost with its connection, and the transfer fails.
  */
 
 import { invariant } from "../../../core/invariants.js";

@@ -1,7 +1,7 @@
 /**
- * Tells each peer that this host's directory has the format of release 0.14.0 (process/identity.ts). A host of that release upgrades its
- * own only once it has been told, or has seen all hosts up together. Until then, it creates no objects and deletes no replicas,
- * and release 0.13.0 could open its directory and misread the group list.
+ * Tells each peer that this host's directory has the format of release 0.14.0 (process/identity.ts). A host of that release
+ * upgrades its own only once it has been told, or has seen all hosts up together. Until then, it creates no objects and deletes
+ * no replicas, and release 0.13.0 could open its directory and misread the group list.
  */
 import { encodeNote } from "../../wire/payload.js";
 import type { Root } from "./host-view.js";

@@ -1,4 +1,7 @@
-/** Lets a call wait for a name that a restore may still bring (reservations.ts), instead of creating it or reporting it as missing. */
+/**
+ * Lets a call wait for a name that a restore may still bring (../list/reservations.ts), instead of creating it or reporting it as
+ * missing.
+ */
 
 import type { RaftError } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
@@ -18,7 +21,9 @@ export function* awaitRestore(call: AbortableCall, root: Root, name: string): Ta
   throwIfStopped(root);
 }
 
-/** Reads the list linearizably, and then waits like `awaitRestore`. No group has the name "", so that waits for a whole restore. */
+/**
+ * Reads the list linearizably, and then waits like `awaitRestore`. No group has the name "", so that waits for a whole restore.
+ */
 export function* readOnceRestored(call: AbortableCall, root: Root, name: string): Task<GroupList> {
   if ((yield* requestList(call, root)).awaitsRestore(name)) yield* awaitRestore(call, root, name);
   return listOf(started(root));

@@ -1,4 +1,4 @@
-/** A host's timeouts, in election timeouts, so that one option scales them all. Their relations are checked when this module loads. */
+/** A host's timeouts, in election timeouts, so that one option scales them all. Their relations are checked at load time. */
 import { invariant } from "../../../core/invariants.js";
 
 export const TIMEOUTS = {
@@ -27,7 +27,7 @@ export const TIMEOUTS = {
   rebuildObstacle: 10,
   /** How long placement leaves a group alone after a rebuild has asked to remove a replica. */
   rebuildRemovalHold: 20,
-  /** The same after it has asked to add the replica again. */
+  /** Like `rebuildRemovalHold`, after the rebuild has asked to add the replica again. */
   rebuildAdditionHold: 3,
 
   // Placement and health.
@@ -49,15 +49,15 @@ export const TIMEOUTS = {
   leaderTransfer: 5,
   /** Readiness gives up on replicas without a leader once no other has caught up for this long. */
   readyWithoutLeader: 10,
-  /** The same for a replica whose leader may be on an unreachable host. */
+  /** Like `readyWithoutLeader`, for a replica whose leader may be on an unreachable host. */
   readyWithoutHost: 60,
 
   // Departures.
   /** The time between two checks of a retirement, each of which makes every host report on all its groups. */
   retirementCheck: 2,
-  /** The same while groups hold up the retirement, which can last for days. */
+  /** Like `retirementCheck`, while groups hold up the retirement, which can last for days. */
   blockedRetirementCheck: 10,
-  /** The same for a replacement of hosts that waits for its new hosts. */
+  /** Like `retirementCheck`, for a replacement of hosts that waits for its new hosts. */
   stagedRemovalCheck: 5,
   /** A forced removal waits this long for leaders, so that it does not report healthy groups as lost. */
   forcedRemoval: 3,
@@ -65,7 +65,7 @@ export const TIMEOUTS = {
   minHostChange: 2,
   /** A host is idle once its program has made no routed call for this long. */
   lameDuckIdle: 10,
-  /** A program can also make calls that no load balancer controls, so the wait for that ends after this time. */
+  /** A program can also make calls that no load balancer controls, so the wait for an idle host ends after this time. */
   lameDuckLimit: 30,
   /** A request to leave service expires after this time. */
   lameDuckRequest: 5,
@@ -77,7 +77,7 @@ export const TIMEOUTS = {
   transferPing: 1,
   /** Each side of a transfer gives up after this time without a note, if the other host is down. */
   transferHostDown: 3,
-  /** The same if it is up. Chunks can queue for long on a slow link. */
+  /** Like `transferHostDown`, if the other host is up. Chunks can queue for a long time on a slow link. */
   transferSilence: 30,
   /** A restore waits this long for the group that has its name to stop. */
   restoreStop: 30,

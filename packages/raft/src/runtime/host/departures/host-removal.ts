@@ -2,9 +2,9 @@
  * Keeps the removal of hosts from costing a group its quorum. A removed host stops all its groups and never returns, so such a group
  * could not even replace it.
  *
- * A call marks the hosts, waits until every group has released them (verdict.ts), and lets them leave service (lame-duck.ts). Its change
- * then names the configuration of group 0 that was checked, so two concurrent removals cannot pass separately: the later one is checked
- * again.
+ * A call marks the hosts, waits until every group has released them (verdict.ts), and lets them leave service (lame-duck.ts). Its
+ * change then names the configuration of group 0 that was checked, so two concurrent removals cannot pass separately: the later
+ * one is checked again.
  */
 
 import { isJoint } from "../../../core/membership/quorum.js";
@@ -40,7 +40,7 @@ interface Removal {
   readonly call: AbortableCall;
   readonly wanted: WantedChange;
   readonly options: SubmitChangeOptions;
-  /** The call itself has no deadline, because the change still gets some time after this one. */
+  /** The call itself has no deadline, because the change still gets some time after this deadline. */
   readonly expiresAt: Micros;
   /** The index of its mark in the list. */
   mark: Index | null;
@@ -85,7 +85,7 @@ export class HostRemoval {
       const error = thrown instanceof RaftError ? thrown : malformed(asError(thrown));
       const { mark } = removal;
       if (mark === null || error.outcome !== "not-executed") throw error;
-      // After a refusal, the hosts take replicas again by the time that the caller hears of it. An abort does not wait for that.
+      // After a refusal, the hosts take replicas again by the time the caller gets the error. An abort does not wait for that.
       if (error.code === "aborted") this.#marks.withdraw(mark);
       else yield* removal.call.wait((done) => this.#marks.withdraw(mark, () => done(null)));
       throw error;

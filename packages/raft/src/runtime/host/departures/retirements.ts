@@ -1,7 +1,7 @@
 /**
- * Finishes the marked retirements, on the leader of group 0. The groups' own leaders do the moving (mover.ts). Once they have nothing
- * left in motion, this file waits until every group has released the host (verdict.ts), marks it as `leaving`, and removes it. That mark
- * fails if the retirement was withdrawn meanwhile, and no withdrawal succeeds after it.
+ * Finishes the marked retirements, on the leader of group 0. The groups' own leaders do the moving (../placement/mover.ts). Once
+ * they have nothing left in motion, this file waits until every group has released the host (verdict.ts), marks it as `leaving`,
+ * and removes it. That mark fails if the retirement was withdrawn meanwhile, and no withdrawal succeeds after it.
  */
 
 import type { Index, MemberId, Micros } from "../../../core/types.js";

@@ -1,4 +1,6 @@
-/** The calls that change the group list: creating and removing a group. Each proposes a command to group 0, and awaits its effect. */
+/**
+ * The calls that change the group list: creating and removing a group. Each proposes a command to group 0, and awaits its effect.
+ */
 
 import { type Configuration, isPlaceholder, NO_CONFIGURATION } from "../../../core/membership/configuration.js";
 import type { Index, MemberId } from "../../../core/types.js";
@@ -85,8 +87,8 @@ export class GroupCalls<Machine extends StateMachine> {
   }
 
   /**
-   * Adds a group to the list, even across changes of its leader, unless its name is there. Returns the group's number. A removal or a
-   * restore of that name is awaited.
+   * Adds a group to the list, even across changes of its leader, unless its name is there. Returns the group's number. A removal
+   * or a restore of that name is awaited.
    */
   *add(call: AbortableCall, group: GroupName, members: readonly string[] | null): Task<number> {
     const [root, { name }] = [this.#root, group];
@@ -102,12 +104,14 @@ export class GroupCalls<Machine extends StateMachine> {
       } catch (error) {
         if (!(error instanceof RaftError)) throw error;
         isInDoubt ||= error.outcome === "unknown";
-        // A creation can be repeated, because it finds the group of an earlier attempt. The repetition waits for the next leader.
+        // A creation is safe to retry, because it finds the group of an earlier attempt. The retry waits for the next leader.
         if (!isChangeOfLeader(error) || root.clock.now() >= call.expiresAt) throw isInDoubt ? asUnknown(error) : error;
       }
   }
 
-  /** The cluster is still bootstrapping, or this host has not been admitted yet. Once a read succeeds here, the hosts are known. */
+  /**
+   * The cluster is still bootstrapping, or this host has not been admitted yet. Once a read succeeds here, the hosts are known.
+   */
   *#learnHosts(call: AbortableCall): Task<void> {
     const read = yield* attempt(requestList(call, this.#root));
     if (read instanceof RaftError)

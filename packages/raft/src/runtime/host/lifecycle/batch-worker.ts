@@ -23,7 +23,7 @@ export class BatchWorker {
   readonly #timers: Timers;
   readonly #retry: Timer;
 
-  /** `explain` words the warning about a batch that has thrown. */
+  /** `explain` formats the warning about a batch that has thrown. */
   constructor(parts: WorkerParts, batch: () => Task<void>, explain = (cause: string): string => cause) {
     this.#parts = parts;
     this.#batch = batch;

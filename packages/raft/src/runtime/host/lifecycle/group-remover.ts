@@ -4,7 +4,7 @@
  *
  * 1. waits until none of its groups is being started, or a file could appear after its removal;
  * 2. closes the groups' state machines;
- * 3. replaces their files by the removal fence, with one sync (removal-fence.ts);
+ * 3. replaces their files with the removal fence, with one sync (removal-fence.ts);
  * 4. drops them from the shared log, which is safe only now, and leaves their folders to sweeper.ts;
  * 5. drops their stop reports (group-stopper.ts), and confirms the removals as durable.
  *
@@ -108,7 +108,7 @@ export class GroupRemover {
     return [...this.#freed.keys(), ...this.#sweeper.unswept];
   }
 
-  /** It runs between two batches, which rename the fence. */
+  /** Empties the removal fence. This runs between two batches, because a batch renames the fence. */
   *eraseNames(): Task<void> {
     if (this.#parts.local.isStopped) throw new Error("the host is closing");
     yield* this.#batches.between(() => this.#parts.fence.empty());
@@ -129,7 +129,9 @@ export class GroupRemover {
     return names.length === 0 ? "a removed group" : groupsText(names);
   }
 
-  /** A removal can wait for days. Until its node is closed, a group holds file descriptors, and its segments of the shared log. */
+  /**
+   * A removal can wait for days. Until its node is closed, a group holds file descriptors, and its segments of the shared log.
+   */
   #closeHeld(): void {
     const batch = new Map(this.#unclosed);
     this.#unclosed.clear();

@@ -19,7 +19,7 @@ interface Parts extends WorkerParts {
 export class Sweeper {
   readonly #parts: Parts;
   readonly #groups = new Set<number>();
-  /** They are not tried again before the next start. */
+  /** The groups whose folders could not be deleted. They are not retried until the next startup. */
   readonly #failed = new Set<number>();
   readonly #sweeps: BatchWorker;
 

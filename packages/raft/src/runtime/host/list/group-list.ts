@@ -6,8 +6,8 @@
  * The list also holds the inputs of the placement function (placement.ts). One command replaces them all, but only if they
  * are still at the revision that its proposer saw, so whatever the proposer has checked still holds.
  *
- * A group that is being removed (../groups/removals.ts) is no longer listed: only its name stays taken, until the group is *freed*. Nor is a
- * group that is being restored listed yet (reservations.ts, which has the commands 11 to 16).
+ * A group that is being removed (../groups/removals.ts) is no longer listed: only its name stays taken, until the group is
+ * *freed*. Nor is a group that is being restored listed yet (reservations.ts, which has the commands 11 to 16).
  *
  * Commands: kind u8 (1 create, 2 remove at once, 4 begin to remove), and the name as text, or for create a record (`writeGroup`); kind u8
  * (3 place), and a `PlacementAt`; or kind u8 (5 free), and a u32 for each group. Result: outcome u8, group u32.

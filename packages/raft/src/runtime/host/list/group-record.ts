@@ -19,8 +19,8 @@ export interface GroupRecord extends GroupName {
 }
 
 /**
- * Encodes a group record, as used in files, commands and snapshots of the group list: name text, configuration blob. The record of an
- * object starts with an empty text, which no group has as its name.
+ * Encodes a group record, as used in files, commands and snapshots of the group list: name text, configuration blob. The record
+ * of an object starts with an empty text, which no group has as its name.
  */
 export function writeGroup(writer: ByteWriter, { name, kind, founding }: Omit<GroupRecord, "group">): void {
   if (kind !== undefined) writer.text("");

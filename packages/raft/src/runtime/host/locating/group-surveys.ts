@@ -39,7 +39,10 @@ interface Subject extends HostView {
 export class GroupSurveys {
   readonly #host: Subject;
   readonly #exchange: Exchange;
-  /** The number of replicas that each other host last reported. ../placement/capacity.ts adds the groups that it has created since. */
+  /**
+   * The number of replicas that each other host last reported. ../placement/capacity.ts adds the groups that it has created
+   * since.
+   */
   readonly replicaCounts = new Map<MemberId, number>();
 
   constructor(host: Subject, exchange: Exchange) {

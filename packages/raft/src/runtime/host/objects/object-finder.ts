@@ -78,7 +78,7 @@ function reasonNotToCreate({ root, kinds }: Parts, object: ObjectName, command: 
   const kind = kinds.get(object.kind) as KindHooks;
   const result = tryCommand(root, kind.create(nameOfObject(object)), command);
   const rejection = kind.keyedRejection(command, result);
-  // A caller takes a `Rejection` with a key as final, but without an object nothing can store it, and a repetition might succeed.
+  // A caller takes a `Rejection` with a key as final, but without an object nothing can store it, and a retry might succeed.
   if (rejection !== null) return noSuchObject(object, rejection);
   return kind.isSuccess(result) ? null : { result, index: 0, term: 0 };
 }

@@ -54,7 +54,7 @@ interface Move {
   progressAt: Micros;
 }
 
-/** ../departures/marks.ts implements and describes it. */
+/** See ../departures/marks.ts, which implements this interface. */
 export interface MarkReader {
   read(groups: readonly Group[], done: (error: RaftError | null, leaders: readonly Group[]) => void): void;
 }

@@ -1,4 +1,4 @@
-/** Collects the places that a scrub could not clean, and words them for the caller of `purge`. */
+/** Collects the places that a scrub could not clean, and describes them for the caller of `purge`. */
 import type { Group } from "../../group/group.js";
 import { GROUP } from "../../log/group-log.js";
 import { listFolder } from "../../log/read.js";

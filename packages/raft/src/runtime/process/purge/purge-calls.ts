@@ -1,6 +1,7 @@
 /**
- * Carries out `purge`: the caller's member asks every member for a scrub, and collects what they could not reach. It repeats its request
- * every election timeout, so a lost connection or a restart only delays the call, and each response shows that the member is at work.
+ * Carries out `purge`: the caller's member asks every member for a scrub, and collects what they could not reach. It repeats its
+ * request every election timeout, so a lost connection or a restart only delays the call, and each response shows that the member
+ * is at work.
  */
 
 import type { MemberId } from "../../../core/types.js";

@@ -1,7 +1,8 @@
 /**
- * Keeps the promise that a running member holds no superseded data for longer than `purgePeriodMs`. It runs one scrub (scrub.ts) at a
- * time: when schedule.ts says so and there may be something to remove, and whenever `purge` asks for one (purge-calls.ts). A
- * program may run for only a moment at a time, so the first check is at startup, and `close` waits briefly for a scrub that is due.
+ * Keeps the promise that a running member holds no superseded data for longer than `purgePeriodMs`. It runs one scrub (scrub.ts)
+ * at a time: when schedule.ts says so and there may be something to remove, and whenever `purge` asks for one (purge-calls.ts). A
+ * program may run for only a moment at a time, so the first check is at startup, and `close` waits briefly for a scrub that is
+ * due.
  */
 
 import type { Group } from "../../group/group.js";
@@ -19,7 +20,10 @@ interface Parts extends Omit<ScrubParts, "log" | "scrub"> {
   readonly root: Group;
   readonly disk: Disk;
   readonly directory: Directory;
-  /** The result of `readPurgedAt`. Undefined without a wall clock, because no other clock tells whether a scrub is overdue at startup. */
+  /**
+   * The result of `readPurgedAt`. Undefined without a wall clock, because no other clock tells whether a scrub is overdue at
+   * startup.
+   */
   readonly purgedAt: number | null | undefined;
 }
 
@@ -31,13 +35,13 @@ export class Purger {
   readonly #parts: Parts;
   readonly #scrubs = new OneByOne();
   readonly #call: AbortableCall;
-  /** Those who wait for a scrub that has not begun. They share it. */
+  /** The callers that wait for a scrub that has not begun. They share it. */
   #waiting: ((findings: readonly PurgeFinding[]) => void)[] = [];
   /** See schedule.ts. Null until a new directory has stored it. */
   #purgedAt: Parts["purgedAt"];
   /** The log's `changes` at the last complete scrub. What an earlier process has left is unknown. */
   #cleanAt: number | null = null;
-  /** Those who wait for the scheduled scrub that is due or in progress. Null if there is none. */
+  /** The callers that wait for the scheduled scrub that is due or in progress. Null if there is none. */
   #closing: (() => void)[] | null = null;
   /** `close` has stopped waiting. The scrub may then miss the groups that close, so it must not count as complete. */
   #isAbandoned = false;
@@ -53,7 +57,9 @@ export class Purger {
     else root.timers.create().nextTurnIfIdle(() => this.#checkNow(true));
   }
 
-  /** Calls back when no scheduled scrub is in progress, which is usually at once. After a second, it warns and calls back anyway. */
+  /**
+   * Calls back when no scheduled scrub is in progress, which is usually at once. After a second, it warns and calls back anyway.
+   */
   beforeClose(done: () => void, warn: (message: string) => void): void {
     const { root } = this.#parts;
     const waiting = this.#closing;

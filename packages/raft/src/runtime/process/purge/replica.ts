@@ -51,7 +51,7 @@ export function* expireResults(node: Group): Task<void> {
   yield* perform((done) => retryUntilKnown(node, { kind: "keepAlive", session: NO_SESSION }, timeoutMs, () => done(null)));
 }
 
-/** Replaces the replica's snapshots and applied entries by its current state. Returns null, or why it could not. */
+/** Replaces the replica's snapshots and applied entries with its current state. Returns null, or why it could not. */
 export function* dropSuperseded(scrub: AbortableCall, node: Group): Task<string | null> {
   const { running, clock, options } = node;
   if (running === null) return STOPPED;

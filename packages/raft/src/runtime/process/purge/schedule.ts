@@ -1,7 +1,7 @@
 /**
- * Decides when a member purges by itself. A scrub is due half a period after the last complete one began, so data that is superseded
- * just after a scrub still has half a period for the next one, and for its retries. The time is the wall clock's, and is stored in the
- * directory, so that restarts do not postpone a scrub.
+ * Decides when a member purges by itself. A scrub is due half a period after the last complete one began, so data that is
+ * superseded just after a scrub still has half a period for the next one, and for its retries. The time is the wall clock's, and
+ * is stored in the directory, so that restarts do not postpone a scrub.
  *
  * File: that time in milliseconds since 1970, as decimal text. Earlier releases ignore it.
  */

@@ -1,7 +1,8 @@
 /**
  * One *scrub* removes from a member's directory everything that was superseded before the scrub began:
  *
- * 1. If `purge` has asked for it, or the member has just started, every replica catches up with its leader. Any other scrub leaves late commands to the next one.
+ * 1. If `purge` has asked for it, or the member has just started, every replica catches up with its leader. Any other scrub
+ *    leaves late commands to the next one.
  * 2. Sessions and idempotency keys whose time is up expire, with their results.
  * 3. A host waits briefly for the groups that are starting, or whose data is about to be deleted.
  * 4. The log seals its segment.
