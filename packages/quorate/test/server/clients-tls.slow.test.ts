@@ -15,8 +15,8 @@ const installed = spawnSync("etcdctl", ["version"], { env: { ...process.env, ETC
 const programs = (process.env["ETCDCTL_PROGRAMS"] ?? "").split(",").filter((program) => program !== "");
 if (installed) programs.push("etcdctl");
 else console.log("skipped: etcdctl is not installed (Debian: etcd-client)");
-/** Its test belongs to the etcdctl suite, which builds it, and reports a skip if it cannot. */
-const goClient = process.env["GO_CLIENT"];
+/** Empty outside the etcdctl suite, which builds the client, and reports a skip if it cannot. */
+const goClients = [process.env["GO_CLIENT"] ?? []].flat();
 
 describe("over TLS", () => {
   const folder = new CertificateFolder();
@@ -64,18 +64,17 @@ describe("over TLS", () => {
     },
   );
 
-  if (goClient !== undefined)
-    test("Go's client writes, watches, and finds every member", () => {
-      const endpoints = servers.endpoints.map((endpoint) => `https://${endpoint}`).join(",");
-      const use = (certFile: string, keyFile: string): ReturnType<typeof spawnSync> =>
-        spawnSync(goClient, [endpoints, client.trustedCaFile, certFile, keyFile, "go"], { encoding: "utf8" });
-      expect(use(client.certFile, client.keyFile)).toMatchObject({ status: 0, stdout: "watched one\nasked 3\nread one\n" });
-      for (const { certFile, keyFile } of [{ certFile: "", keyFile: "" }, stranger])
-        expect(use(certFile, keyFile)).toMatchObject({
-          status: 1,
-          stderr: expect.stringContaining("context deadline exceeded"),
-        });
-    });
+  test.each(goClients)("Go's client writes, watches, and finds every member", (goClient) => {
+    const endpoints = servers.endpoints.map((endpoint) => `https://${endpoint}`).join(",");
+    const use = (certFile: string, keyFile: string): ReturnType<typeof spawnSync> =>
+      spawnSync(goClient, [endpoints, client.trustedCaFile, certFile, keyFile, "go"], { encoding: "utf8" });
+    expect(use(client.certFile, client.keyFile)).toMatchObject({ status: 0, stdout: "watched one\nasked 3\nread one\n" });
+    for (const { certFile, keyFile } of [{ certFile: "", keyFile: "" }, stranger])
+      expect(use(certFile, keyFile)).toMatchObject({
+        status: 1,
+        stderr: expect.stringContaining("context deadline exceeded"),
+      });
+  });
 
   test("etcd3 writes and watches, also after the leader was killed", async () => {
     const etcd = new Etcd3({

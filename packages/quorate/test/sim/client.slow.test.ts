@@ -79,9 +79,8 @@ it(`${REPLAYED.length} seeds replay identically`, UNLIMITED, async () => {
 });
 
 // Only the client-simulation suite runs enough seeds for this test.
-if (COUNT >= COVERAGE_SEEDS)
-  it("the seeds reach every fault, and every case of the rule", UNLIMITED, async () => {
-    const missing = new Set(SITUATIONS);
-    for (const seed of SEEDS) for (const situation of (await firstRunOf(seed)).reached) missing.delete(situation);
-    expect([...missing]).toEqual([]);
-  });
+it.each(COUNT >= COVERAGE_SEEDS ? [COUNT] : [])("%i seeds reach every fault, and every case of the rule", UNLIMITED, async () => {
+  const missing = new Set(SITUATIONS);
+  for (const seed of SEEDS) for (const situation of (await firstRunOf(seed)).reached) missing.delete(situation);
+  expect([...missing]).toEqual([]);
+});

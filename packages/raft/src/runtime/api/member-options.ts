@@ -53,7 +53,10 @@ export function parseCluster(text: string): readonly Founder[] {
 }
 
 const TLS_OPTIONS = ["tls", "peerTls", "clientTls"];
-/** Null must not turn a security option off, so it reaches that option's own check. For `autoCompaction`, it is a value. */
+/**
+ * Null must not turn a security option off, so it reaches that option's own check. List the aliases of such an option too. For
+ * `autoCompaction`, null is a value.
+ */
 const KEEPS_NULL = new Set(["secret", ...TLS_OPTIONS, "autoCompaction"]);
 
 /**

@@ -116,7 +116,7 @@ export function orInfinity(rule: OptionRule): OptionRule {
   return { ...rule, values: `${rule.values}, or Infinity`, accepts };
 }
 
-const SWITCH_VALUES = new Map<unknown, boolean>([
+const BOOLEAN_SPELLINGS = new Map<unknown, boolean>([
   ["true", true],
   ["false", false],
   ["1", true],
@@ -130,7 +130,7 @@ export const SWITCH: OptionRule = { values: "true or false", accepts: (value) =>
 
 export const BOOLEAN: OptionRule = {
   ...SWITCH,
-  convert: (value) => SWITCH_VALUES.get(typeof value === "string" ? value.trim().toLowerCase() : value),
+  convert: (value) => BOOLEAN_SPELLINGS.get(typeof value === "string" ? value.trim().toLowerCase() : value),
 };
 
 /** A lone surrogate cannot be encoded as UTF-8, so different strings that contain one would be stored alike. */

@@ -29,7 +29,7 @@ export type Command = Uint8Array | TypedCall;
 /** The encoded command is at most this many times as large as a call's `length`, as for an array of `undefined`. */
 export const MAX_EXPANSION = 32;
 
-/** Otherwise, the command must be encoded before its size is checked. */
+/** True if the command is known to fit without being encoded. If false, encode it, and check its size. */
 export function surelyFits(command: Command, maxBytes: number): boolean {
   return command.length * MAX_EXPANSION <= maxBytes;
 }

@@ -34,7 +34,7 @@ export function loadGroup<Machine extends StateMachine>(
       try {
         begin(loaded);
       } catch (thrown) {
-        failOpening(group, lifecycle, asContradiction(thrown, group.storage?.location ?? ""));
+        failOpening(group, lifecycle, errorOfBegin(thrown, group.storage?.location ?? ""));
       }
     },
   );
@@ -68,7 +68,7 @@ export function failOpening(group: Pick<OpeningGroup<StateMachine>, "close">, li
 }
 
 /** The error for stored data whose parts are individually valid, but inconsistent with each other. */
-function asContradiction(thrown: unknown, location: string): Error {
+function errorOfBegin(thrown: unknown, location: string): Error {
   if (!(thrown instanceof InvariantViolation)) return asError(thrown);
   return notExecuted("dataDirectory", `${location} is inconsistent (${thrown.message}). ${REMEDY}`, { cause: thrown });
 }

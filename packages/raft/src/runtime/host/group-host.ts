@@ -504,9 +504,14 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.backups.close();
     this.transfers.close();
     const closeGroups = (): Task<void> => this.#closeGroups(handsOver);
-    const finishWrites = (): Task<void> => perform((finished) => this.#reconciler.close(() => finished(null)));
+    const finishWrites = (): Task<void> => this.#reconciler.close();
     const endFills = (): Task<void> => this.transfers.endFills(() => true);
-    this.#stops.run(() => together([closeGroups, finishWrites, endFills]), done);
+    // Only a bug can fail these, and the host must release its directory even then.
+    const ended = (error: Error | null): void => {
+      if (error !== null) this.root.warning(`the groups could not be closed cleanly: ${error.message}`);
+      done();
+    };
+    this.#stops.run(() => together([closeGroups, finishWrites, endFills]), ended);
   }
 
   *#closeGroups(handsOver: boolean): Task<void> {

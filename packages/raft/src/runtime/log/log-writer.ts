@@ -28,6 +28,7 @@ const SCRATCH_STEP_BYTES = 1024 * 1024;
 /** The delay before retrying a write that failed on a full disk. */
 const RETRY_MICROS = 500_000;
 
+/** The public `status().log` copies these. For a new one, also update that type, and the fallback in ../group/status/status.ts. */
 export interface LogCounters {
   syncs: number;
   batches: number;

@@ -26,6 +26,7 @@ export type Interruption = "aborted" | "timeout";
 export interface Limit {
   /** By default, there is no deadline. */
   readonly expiresAt?: Micros;
+  /** The default error says that nothing was executed, so a call that waits after it has had an effect needs its own. */
   readonly explain?: (cause: Interruption) => Error;
 }
 

@@ -95,7 +95,7 @@ export class Exchange {
     return running.driver.newRequestId();
   }
 
-  /** Sends a request in rounds, until it is complete or this process stops. */
+  /** Sends a request in rounds until it is complete. It also returns, incomplete, if this process stops, so check for that. */
   *ask<Kind extends RequestKind>(call: AbortableCall, question: Question<Kind>, rounds: Rounds<ResponseTo<Kind>>): Task<void> {
     const { hosts, repeatEvery, onResponse, isComplete, afterRound, silence, acceptsLater = false } = rounds;
     const request = { ...question, requestId: this.newRequestId() } as NoteOfKind<RequestKind>;

@@ -59,7 +59,7 @@ describe("an abortable call", () => {
 
   test("finishes a disk operation after an abort, and starts no further step", () => {
     let finishWrite = (): void => undefined;
-    const next = vi.fn();
+    const next = vi.fn<() => void>();
     const { ends, abort } = begin(new RecoveryWorld("a"), function* (call) {
       yield* perform((done) => {
         finishWrite = () => done(null);

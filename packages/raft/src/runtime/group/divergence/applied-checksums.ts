@@ -40,6 +40,7 @@ export class AppliedChecksums {
       entry.checksum = null;
       const slot = (index - 1) & (BLOCK_ENTRIES - 1);
       if (slot === 0) this.#checksum[0] = 0;
+      // The start of this block was missed, so it gets no checksum.
       else if (index !== this.#next) continue;
       this.#next = index + 1;
       this.#head.setUint32(0, term, true);

@@ -18,7 +18,7 @@ import type { Ports } from "../../ports.js";
 import type { ClosedGroups, FindGroup } from "../../process/data-directory.js";
 import type { IdleData } from "../../process/many-groups.js";
 import type { ProcessResources } from "../../process/process-resources.js";
-import { runTask, type Task } from "../../task.js";
+import type { Task } from "../../task.js";
 import type { Summoner } from "../../wire/messages.js";
 import type { GroupCensus } from "../common/group-census.js";
 import { listOf, type Root } from "../common/host-view.js";
@@ -273,16 +273,9 @@ export class Reconciler<Machine extends StateMachine> {
     return this.#remover.eraseNames();
   }
 
-  /** Calls back once all pending writes have finished. */
-  close(done: () => void): void {
-    const parts = [this.#starter, this.#remover, this.#stopper];
-    const closeAll = function* (): Task<void> {
-      for (const part of parts) yield* part.close();
-    };
-    runTask(closeAll, (error) => {
-      if (error !== null) throw error;
-      done();
-    });
+  /** Returns once all pending writes have finished. */
+  *close(): Task<void> {
+    for (const part of [this.#starter, this.#remover, this.#stopper]) yield* part.close();
   }
 }
 

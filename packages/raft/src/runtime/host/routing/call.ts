@@ -117,7 +117,7 @@ export class Call implements AttemptOwner, Linked<Call> {
   /** Most commands never need this timer: the local replica has its own timer, and another host replies long before the deadline. */
   #deadline: Timer | null = null;
   /** Ends a pause, or the patience with an attempt. */
-  #step: Timer | null = null;
+  #stepTimer: Timer | null = null;
   #abandonLookup: (() => void) | null = null;
 
   constructor(parts: CallParts, request: CallRequest, expiresAt: Micros, settle: Call["settle"]) {
@@ -196,7 +196,7 @@ export class Call implements AttemptOwner, Linked<Call> {
    */
   #groupIsRemoved(name: string): void {
     if (this.#kind === "watch") return this.#finish(groupRemoved(name), null);
-    this.#step?.cancel();
+    this.#stepTimer?.cancel();
     // A watch would wait for the successor to reach the index of a late result.
     for (const attempt of this.#overdue?.splice(0) ?? []) this.#parts.attempts.withdraw(attempt);
     const { kind } = this.request;
@@ -322,7 +322,7 @@ export class Call implements AttemptOwner, Linked<Call> {
       if (state !== "up") this.#note(memberName(host), WHY_NOT[state]);
     }
     this.#startDeadline();
-    this.#step?.cancel();
+    this.#stepTimer?.cancel();
     locator.locate(record, true, (error, location) => {
       if (this.#isSettled) return;
       if (error?.code === "overloaded" && this.#kind !== "watch") return this.#finish(error, null);
@@ -337,8 +337,8 @@ export class Call implements AttemptOwner, Linked<Call> {
   // ---- Time and errors ----
 
   #after(delay: Micros, then: () => void): void {
-    this.#step ??= this.#parts.timers.create();
-    this.#step.start(delay, then);
+    this.#stepTimer ??= this.#parts.timers.create();
+    this.#stepTimer.start(delay, then);
   }
 
   /** Called after each send and once per heartbeat interval. Starts a remote command's timer once its deadline is at most two intervals away. */
@@ -373,7 +373,7 @@ export class Call implements AttemptOwner, Linked<Call> {
     if (this.#isSettled) return;
     this.#isSettled = true;
     this.#deadline?.cancel();
-    this.#step?.cancel();
+    this.#stepTimer?.cancel();
     this.#abandonLookup?.();
     this.#dropLocal();
     if (this.#remote !== null) this.#parts.attempts.withdraw(this.#remote);
