@@ -154,6 +154,16 @@ describe("a backup", () => {
     expect(world.backUp("b").size).toBe(NAMES.length + 1);
   });
 
+  test("is repeated after a crash between reserving the manifest's name and renaming its draft", () => {
+    const truncated = new Map(BACKUP).set(MANIFEST, new Uint8Array());
+    const world = filled("abc").with(truncated);
+    expect(() => world.backUp()).toThrow("is damaged");
+    world.with(new Map(truncated).set("0badc0de-manifest.part", BACKUP.get(MANIFEST) as Uint8Array));
+    expect(() => world.end(world.beginRestore("a"))).toThrow("the backup has not finished: repeat it");
+    const files = world.backUp();
+    expect([manifestOf(files).groups.length, files.size]).toEqual([NAMES.length, NAMES.length + 1]);
+  });
+
   test("fails at once on a full disk", () => {
     const world = filled("a");
     world.vault.before = (kind) => (kind === "write" ? "ENOSPC" : null);

@@ -8,6 +8,7 @@
  *    for an older one, and then lists the group as missing too. It is incomplete if this host's list may lack groups, and never
  *    mistakes a group's absence for its removal.
  */
+
 import { invariant } from "../../../core/invariants.js";
 import type { MemberId } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
@@ -40,6 +41,7 @@ import { GroupList } from "../list/group-list.js";
 import type { GroupRecord } from "../list/group-record.js";
 import type { GroupSurveys, Scope, Survey } from "../locating/group-surveys.js";
 import {
+  DRAFT,
   encodeManifest,
   failuresText,
   findManifest,
@@ -112,6 +114,8 @@ export class BackupRun {
     const earlier = yield* findManifest(disk);
     if (earlier !== null && (earlier.missing.length === 0 || earlier.cluster !== cluster))
       throw new Refusal(`${disk.location} already contains a backup, which is never overwritten: choose another directory`);
+    // An interrupted run can have left an empty file in the manifest's place.
+    const isNameTaken = earlier !== null || (yield* listFolder(disk, "")).includes(MANIFEST);
     const names = yield* this.#readNames();
     if ((yield* ifThere(call<readonly string[]>((done) => disk.list("", done)))) === null) {
       yield* perform((done) => disk.makeDirectory("", done));
@@ -138,7 +142,7 @@ export class BackupRun {
       throw error;
     }
     invariant(earlier?.missing.length !== 0, "a complete backup is never overwritten", cluster);
-    if (earlier !== null) yield* renameDurably(disk, this.#draft, MANIFEST);
+    if (isNameTaken) yield* renameDurably(disk, this.#draft, MANIFEST);
     else if (!(yield* publish(disk, this.#draft, MANIFEST))) throw this.#overtaken();
     const listed = new Set(manifest.groups.map(({ file }) => file));
     yield* this.#removeFiles((file) => !listed.has(file));
@@ -290,7 +294,7 @@ export class BackupRun {
   }
 
   get #draft(): string {
-    return `${this.#prefix}manifest.part`;
+    return `${this.#prefix}${DRAFT}`;
   }
 
   /** No lock protects the directory, so another run may have finished meanwhile, and removed this one's files. */

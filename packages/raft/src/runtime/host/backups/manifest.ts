@@ -19,6 +19,8 @@ const FORMAT = 1;
 /** Enough for the most groups that a cluster can have, with the longest names. */
 const MAX_BYTES = 256 * 1024 * 1024;
 const MAX_READS = 8;
+/** Follows the number of the run, in the name of a manifest that is not published yet. */
+export const DRAFT = "manifest.part";
 /** The number of the run, and that of the file. */
 export const GROUP_FILE = /^[0-9a-f]{8}-\d{6,}\.backup$/;
 
@@ -76,10 +78,14 @@ export function encodeManifest(manifest: Manifest): Uint8Array {
   return encodeUtf8Lossy(`${head.slice(0, -1)},\n"missing":[${lines(missing)}],\n"groups":[${lines(groups)}]}\n`);
 }
 
-/** Returns null if the directory has no manifest, or does not exist. */
+/**
+ * Returns null if the directory has no manifest, or does not exist. Without hard links, an empty file reserves the manifest's name
+ * (../../log/new-file.ts). The draft tells such a file, which a crash has left behind, from a manifest that was truncated.
+ */
 export function* findManifest(disk: Disk): Task<StoredManifest | null> {
   const bytes = yield* ifThere(readWhole(disk, MANIFEST, MAX_BYTES));
   if (bytes === null) return null;
+  if (bytes.length === 0 && (yield* listFolder(disk, "")).some((name) => name.endsWith(DRAFT))) return null;
   const refusal = (problem: string): Refusal => new Refusal(`${disk.location}/${MANIFEST} ${problem}. Nothing was changed`);
   const damaged = "is damaged, or was edited: copy it again, or use another backup";
   let parsed: StoredManifest & { readonly product?: unknown; readonly format?: unknown };
