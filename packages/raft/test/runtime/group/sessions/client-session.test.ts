@@ -221,6 +221,7 @@ describe("a command in a session", () => {
   test("is settled when its node closes, even between two attempts", () => {
     const follower = new Follower();
     const session = follower.openSession();
+    const listeners = follower.harness.host.whenStopped.size;
     follower.propose(session, 7);
     const [request] = follower.takeForwarded();
     follower.harness.hears("b", {
@@ -233,10 +234,10 @@ describe("a command in a session", () => {
     });
     // To this node, a snapshot seems to cover the command's index, so it retries after a delay.
     expect(follower.outcomes).toEqual([]);
-    expect(follower.harness.host.whenStopped.size).toBe(1);
+    expect(follower.harness.host.whenStopped.size).toBe(listeners + 1);
     follower.harness.close();
     expect(follower.outcomes).toEqual(["7: closed, unknown"]);
-    expect(follower.harness.host.whenStopped.size).toBe(0);
+    expect(follower.harness.host.whenStopped.size).toBe(listeners);
   });
 
   test("that is too large is rejected before it gets a sequence number", () => {
