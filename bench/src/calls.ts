@@ -13,7 +13,8 @@ import { BenchFailure } from "./failure.js";
 import { openServers } from "./grpc/servers.js";
 import { runBench } from "./one-table.js";
 
-const ROUNDS = 5;
+/** Single rounds differ by 6%, which is twice the limit. */
+const ROUNDS = 15;
 const PUTS_PER_ROUND = 150;
 /**
  * Puts that follow each other within 10 ms share their commit notices (steady-writes.ts), so their count would depend on the speed
