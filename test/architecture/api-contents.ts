@@ -86,7 +86,19 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
  */
 export const HELPER_TYPES: Readonly<Record<string, readonly string[]>> = {
   quorate: ["Held", "Moment", "RenewedLease", "SchemaResult", "Validity"],
-  "@quorate/raft": ["CheckedCommand", "EarlyContext", "KindHooks", "PlatformAbortSignal", "VersionedCommands"],
+  "@quorate/raft": [
+    "CheckedCommand",
+    "CheckedMigration",
+    "CheckedMigrations",
+    "EarlyContext",
+    "KindHooks",
+    "LiteralHint",
+    "MachineMigrations",
+    "NextVersion",
+    "PlatformAbortSignal",
+    "StateAfter",
+    "VersionedCommands",
+  ],
   "@quorate/raft/sim": ["At", "TracedEventType"],
   "@quorate/raft/core": ["Status"],
 };

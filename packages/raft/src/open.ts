@@ -49,6 +49,7 @@ export interface OpenExtras {
  * - `invalidArgument`: an option is invalid, or the peer port would listen beyond loopback without `secret`, `tls` or `insecure`.
  * - `dataDirectory`: the directory is locked, damaged, not writable, or belongs to another node.
  * - `address`: the node cannot listen on its address.
+ * - `outdated`: the node is the only voter, and its `defineMachine` definition lacks a step or changes the keys of `initial`.
  *
  * ```ts
  * const cluster = [{ name: "a", address: "127.0.0.1:7400" }];

@@ -13,7 +13,12 @@ afterAll(() => processes.endAll());
 const PATIENT = { timeoutMs: GENEROUS_MS };
 const INSIDE = "is inside the data directory";
 const counterOf = (version: number) =>
-  defineMachine({ version, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
+  defineMachine({
+    version,
+    migrations: version === 1 ? {} : { 2: null },
+    initial: { count: 0 },
+    commands: { add: (state) => ++state.count },
+  });
 
 async function openHost(directory: string, version = 1, objectVersion = version) {
   const cluster = (await freePorts(1)).map((port) => ({ name: "a", address: `127.0.0.1:${port}` }));

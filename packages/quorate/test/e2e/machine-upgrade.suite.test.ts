@@ -35,7 +35,9 @@ test.skipIf(OLD_PROGRAM === undefined).for(CASES)("both builds apply each other'
   const cluster = (await freePorts(3)).map((port, index) => ({ name: "abc"[index] as string, address: `127.0.0.1:${port}` }));
   const directories = cluster.map(() => processes.folder());
   async function open(build: typeof current, index: number) {
-    const stateMachine = build.defineMachine({ ...options, initial: { jobs: [] as Queue["jobs"] }, commands });
+    // Release 0.14.0 has no null steps.
+    const migrations = build === current && options.version === 2 ? { 2: null } : {};
+    const stateMachine = build.defineMachine({ ...options, migrations, initial: { jobs: [] as Queue["jobs"] }, commands });
     const [id, directory] = [cluster[index]?.name as string, directories[index] as string];
     const node = await build.openRaftNode({ id, cluster, directory, stateMachine, electionTimeoutMs: 4000 });
     onTestFinished(() => node.close({ handOver: false }));
@@ -85,8 +87,9 @@ test.skipIf(OLD_PROGRAM === undefined).for(CASES)("both builds apply each other'
     await expect(takeWithKey("early", 500)).rejects.toMatchObject({ reason: "upgradePending", outcome: "not-executed" });
   await lead(0);
   const taken = commands.take(model);
+  // A rollback is possible until the last member has been upgraded.
   for (const build of [current, old])
-    for (const index of members.keys()) {
+    for (const index of [0, 1]) {
       expect(await takeWithKey("once")).toBe(taken);
       await restart(index, build);
       await workWithEachLeader();
@@ -94,6 +97,10 @@ test.skipIf(OLD_PROGRAM === undefined).for(CASES)("both builds apply each other'
   expect([await takeWithKey("once"), await takeWithKey("later")]).toEqual([taken, commands.take(model)]);
   // Copies of this many elements would not fit in an entry, so the old build must have learned from the log that it may move them.
   for (let first = 1000; first < 6000; first += 1000) await add(first, 1000);
-  await members.shift()?.node.close();
+  await members[0]?.node.close();
+  const [first] = members.splice(0, 1);
+  await workWithEachLeader();
+  members.unshift(first as (typeof members)[number]);
+  for (const index of members.keys()) await restart(index, current);
   await workWithEachLeader();
 });

@@ -11,7 +11,10 @@ interface Bank {
   notes?: string[];
 }
 
-function release(version: 1 | 2 | 3, { holdAtVersion, isBroken }: { holdAtVersion?: number; isBroken?: true } = {}) {
+function release(
+  version: 1 | 2 | 3,
+  { holdAtVersion, isBroken, hasSteps = true }: { holdAtVersion?: number; isBroken?: true; hasSteps?: boolean } = {},
+) {
   const unit = (state: Bank): number => (version === 3 && (holdAtVersion === undefined || "isInCents" in state) ? 100 : 1);
   const statement = (state: Bank) => ({ dollars: state.balance / unit(state), deposits: state.deposits.size, version });
   const toCents = (state: Bank): void => {
@@ -23,7 +26,10 @@ function release(version: 1 | 2 | 3, { holdAtVersion, isBroken }: { holdAtVersio
     version,
     holdAtVersion,
     initial,
-    migrations: { ...(version > 1 && { 2: (state: Bank) => (state.notes = []) }), ...(version > 2 && { 3: toCents }) },
+    migrations: {
+      ...(hasSteps && version > 1 && { 2: (state: Bank) => (state.notes = []) }),
+      ...(hasSteps && version > 2 && { 3: toCents }),
+    },
     events: {} as { announced: number },
     commands: {
       deposit(state, id: number) {
@@ -49,4 +55,6 @@ export const withNotes = release(2);
 export const cents = release(3);
 export const heldCents = release(3, { holdAtVersion: 2 });
 export const brokenCents = release(3, { isBroken: true });
+/** Every state has been migrated, so it has no steps. */
+export const onlyCents = release(3, { hasSteps: false });
 export type Release = typeof dollars;

@@ -2,7 +2,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type DefinedMachine, defineMachine, plainCopy, type RaftError } from "../../src/index.js";
 import { backgroundOf } from "../../src/machine/api/timing.js";
-import { createTestMachine } from "../../src/machine/testing/test-machine.js";
 import { clockOf } from "../../src/runtime/api/typed-call.js";
 import type { Clock } from "../../src/runtime/ports.js";
 import { createTestCluster } from "../../src/testing/test-cluster.js";
@@ -161,7 +160,7 @@ describe("a failed migration", () => {
 
   test("leaves the version unchanged, even if versions without a migration precede it", () => {
     const definition = { initial: {}, commands: { noop() {} } };
-    const skipping = defineMachine({ ...definition, version: 3, migrations: { 3: () => void JSON.parse("{") } });
+    const skipping = defineMachine({ ...definition, version: 3, migrations: { 2: null, 3: () => void JSON.parse("{") } });
     const old = new LocalLeader(defineMachine({ ...definition, version: 1 })).settle();
     expect(new LocalLeader(skipping, restored(skipping, old.machine)).settle().executor.status().stateVersion).toBe(1);
   });
@@ -297,101 +296,5 @@ describe("reads of a member that is ahead", () => {
     await cluster.node("a").close();
     await cluster.advance(1000);
     expect(await failed).toMatchObject({ code: "timeout", retry: "never", message: expect.stringContaining("timeLimitMs") });
-  });
-});
-
-describe("a key that only initial has", () => {
-  type State = { total: number; name?: string; rate?: number; stats: { visits?: number }; log?: string[] };
-  const commands = {
-    run: (state: State, name: keyof typeof bodies, text = "") => void bodies[name](state, text),
-  };
-  const bodies = {
-    increments: (state: State) => ((state.stats.visits as number) += 1),
-    multiplies: (state: State) => (state.total += 10 * (state.rate as number)),
-    concatenates: (state: State) => (state.name += "!"),
-    formats: (state: State) => (state.stats = { [`$${10 * (state.rate as number)}`]: 1 }),
-    pushes: (state: State) => void (state.log as string[]).push(""),
-    defaults: (state: State) => (state.rate = (state.rate ?? 0) + 1),
-    storesNaN: (state: State) => (state.total = Number.NaN),
-    claims: (state: State, text: string) => (state.name ??= text),
-  };
-  const before: State = { total: 0, stats: {} };
-  const after: State = { total: 0, name: "", rate: 2, stats: { visits: 0 }, log: [] };
-  const deployed = (version: number) =>
-    createTestMachine(defineMachine({ version: 1, initial: before, commands })).deploy(
-      defineMachine({ version, initial: after, commands }),
-    ).client;
-
-  test.each(["increments", "multiplies", "concatenates", "formats", "pushes"] as const)(
-    "fails a command that %s it",
-    async (name) => {
-      for (const client of [deployed(1), deployed(2)]) {
-        await expect(client.run(name)).rejects.toThrow(/initial has state\.name, .* assign the key in a migration/);
-        expect(await client.read((state) => state)).toEqual({ total: 0, stats: {} });
-      }
-    },
-  );
-
-  test.each(["increments", "concatenates"] as const)("fails a command that %s it, whatever text it is given", async (name) => {
-    await expect(deployed(1).run(name, "NaN is undefined")).rejects.toThrow(/initial has state\.name/);
-  });
-
-  test.each(["emits", "schedules"] as const)("fails a command that %s NaN", async (name) => {
-    const release = (initial: { rate?: number }) =>
-      defineMachine({
-        version: 1,
-        initial,
-        events: {} as { charged: number },
-        commands: {
-          charge(_state, _amount: number): void {},
-          emits(state): void {
-            this.emit("charged", 10 * (state.rate as number));
-          },
-          schedules(state): void {
-            this.after(1000, "charge", 10 * (state.rate as number));
-          },
-        },
-      });
-    const { client } = createTestMachine(release({})).deploy(release({ rate: 2 }));
-    await expect(client[name]()).rejects.toThrow(/initial has state\.rate/);
-  });
-
-  test("does not affect a program that has deleted it, whatever text it handles", async () => {
-    const ids = ["x7NaNq", "k2PzRw"];
-    const initial: Record<string, string> = { welcome: "hello" };
-    const { client } = createTestMachine(
-      defineMachine({
-        version: 1,
-        initial,
-        commands: {
-          put: (state, key: string, text: string) => void Object.assign(state, { [key]: text }),
-          remove: (state, key: string) => delete state[key],
-          newest: (state) => Object.values(state).at(-1),
-          // These read the missing key, and store text that looks as if they had computed with it.
-          copyBug: (state) => void Object.assign(state, { copy: state["welcome"] ?? state["bug"] }),
-          newId: (state) => void Object.assign(state, { id: ids.shift(), isNew: state["welcome"] !== undefined }),
-          greet(state) {
-            if ("welcome" in state) throw new Error("already greeted");
-            return state["bug"];
-          },
-        },
-      }),
-    );
-    await client.remove("welcome");
-    for (const text of ["undefined", "x is undefined"]) {
-      await client.put("bug", text);
-      expect([await client.newest(), await client.greet()]).toEqual([text, text]);
-      await client.copyBug();
-      expect(await client.read((state) => state["copy"])).toBe(text);
-      await client.remove("copy");
-    }
-    await client.newId();
-    expect(await client.read((state) => state["id"])).toBe("x7NaNq");
-  });
-
-  test("does not affect a command that expects its absence, or means to store NaN", async () => {
-    const client = deployed(1);
-    await Promise.all([client.run("defaults"), client.run("storesNaN"), client.run("claims", "undefined")]);
-    expect(await client.read((state) => state)).toEqual({ total: Number.NaN, stats: {}, rate: 1, name: "undefined" });
   });
 });

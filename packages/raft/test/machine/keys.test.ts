@@ -240,7 +240,7 @@ describe("in a cluster", () => {
   });
 
   test("a key works while a migration is held back", async () => {
-    const held = tillOf({}, { version: 2, holdAtVersion: 1, heldInitial: { total: 0, isOpen: true } });
+    const held = tillOf({}, { version: 2, migrations: { 2: null }, holdAtVersion: 1, heldInitial: { total: 0, isOpen: true } });
     await using cluster = await createTestCluster(held);
     const client = held.client(await cluster.leader(), { key: "a" });
     expect([await client.add(1), await client.add(1)]).toEqual([1, 1]);

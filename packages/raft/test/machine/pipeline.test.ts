@@ -224,7 +224,12 @@ describe("a pipeline", () => {
   });
 
   test("drains for a new version, and nothing runs ahead of that, even if a member leaves", () => {
-    const next = defineMachine({ version: 2, initial: { count: 0 }, commands: { add: (state) => (state.count += 1) } });
+    const next = defineMachine({
+      version: 2,
+      migrations: { 2: null },
+      initial: { count: 0 },
+      commands: { add: (state) => (state.count += 1) },
+    });
     const code = { version: 2, allowed: 1 };
     const running = new LocalLeader(next, replayed(next, start().log), { members: () => [{ name: "b", code }] });
     const entries = running.batch([add.command]);

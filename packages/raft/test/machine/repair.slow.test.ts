@@ -11,7 +11,7 @@ const shop = (version: number, size = 0, migration?: (this: RepairContext, state
     version,
     initial: { stock: new Map(Array.from({ length: size }, (_, index) => [index, { count: 1 }])), refunds: 0 },
     events: {} as { sold: number },
-    migrations: migration === undefined ? {} : { 2: migration },
+    migrations: version === 1 ? {} : { 2: migration ?? null },
     commands: {
       sell(_state, item: number) {
         this.after(HOUR_MS, "refund", item);

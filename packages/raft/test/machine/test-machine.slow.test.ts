@@ -178,7 +178,7 @@ describe("deploy", () => {
     const old = createTestMachine(shop(1, size, codec), { now: START });
     await old.client.sell(0);
     old.advance(5);
-    const next = old.deploy(shop(3, 0, { migrations, ...codec }));
+    const next = old.deploy(shop(3, 0, { migrations: { ...migrations, 3: null }, ...codec }));
     expect([old.stateVersion, next.stateVersion]).toEqual([1, 3]);
     expect(next.events()).toEqual(old.events());
     next.advance(20);
@@ -188,7 +188,7 @@ describe("deploy", () => {
   });
 
   test("throws the error of a failing migration", () => {
-    const failing = { 3: () => JSON.parse("{") as unknown };
+    const failing = { 2: null, 3: () => JSON.parse("{") as unknown };
     expect(() => createTestMachine(shop(1, 3)).deploy(shop(3, 0, { migrations: failing }))).toThrow(
       /the migration to version 3 failed and changed nothing: SyntaxError.*test-machine\.slow\.test\.ts/,
     );
@@ -201,7 +201,7 @@ describe("deploy", () => {
         state.prices.delete(id);
       },
     };
-    const v2 = shop(2, 0, { commands });
+    const v2 = shop(2, 0, { commands, migrations: { 2: null } });
     const old = createTestMachine(shop(1, 3));
     await old.client.sell(0);
     const held = old.deploy(v2, { migrate: false });

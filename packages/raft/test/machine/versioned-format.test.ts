@@ -8,7 +8,7 @@ import { LocalLeader, replayed, restored } from "./local.js";
 
 const stored = JSON.parse(readFileSync(new URL("versioned-format.json", import.meta.url), "utf8")) as Record<string, string[]>;
 const bytesOf = (name: string): Uint8Array[] => (stored[name] ?? []).map((text) => new Uint8Array(Buffer.from(text, "base64")));
-const definition = defineMachine({ version: 2, initial: {}, commands: { noop() {} } });
+const definition = defineMachine({ version: 2, migrations: { 2: null }, initial: {}, commands: { noop() {} } });
 
 test.each([
   ["log", () => replayed(definition, bytesOf("log"))],

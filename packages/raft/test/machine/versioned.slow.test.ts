@@ -378,7 +378,7 @@ describe("migrations", () => {
   type Prices = { prices: Map<string, { amount: number }>; history?: string[] };
   const prices = (size: number) => new Map(Array.from({ length: size }, (_, index) => [`item ${index}`, { amount: index }]));
   const initialOf = (size: number): Prices => ({ prices: prices(size) });
-  const shop = (version: number, size: number, migrations: Record<number, (state: Prices) => void> = {}) =>
+  const shop = (version: number, size: number, migrations: Record<number, ((state: Prices) => void) | null> = {}) =>
     defineMachine({
       version,
       initial: initialOf(size),
@@ -400,7 +400,7 @@ describe("migrations", () => {
   ])("%s migrations run in order, and reach members that do not have them", (_, size, minEntries) => {
     const v1 = shop(1, size);
     const { log } = new LocalLeader(v1).settle();
-    const v4 = shop(4, 0, { 2: toCents, 4: (state) => (state.history = [`${state.prices.get("item 3")?.amount}`]) });
+    const v4 = shop(4, 0, { 2: toCents, 3: null, 4: (state) => (state.history = [`${state.prices.get("item 3")?.amount}`]) });
     const leader = new LocalLeader(v4, replayed(v4, log)).settle();
     expect(leader.log.length).toBeGreaterThan(minEntries);
     expect(leader.machine.state.history).toEqual(["300"]);
@@ -438,7 +438,7 @@ describe("migrations", () => {
   });
 
   test("a version without a migration waits for every member, and a failing command says so", async () => {
-    const v2 = shop(2, 0);
+    const v2 = shop(2, 0, { 2: null });
     const members = [
       { name: "held", code: { version: 2, allowed: 1 } },
       { name: "down", code: null as { version: number; allowed: number } | null },

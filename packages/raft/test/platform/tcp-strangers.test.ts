@@ -52,11 +52,11 @@ describe("other protocol versions", () => {
     caller.socket.write(encodeOpening("main", helloOf("b"), { min: 97, max: 99 }));
     expect(await caller.answer()).toEqual({
       kind: "refused",
-      reason: `the caller speaks peer protocol version 97 to 99, but this node speaks 15: upgrade this node first`,
+      reason: `the caller speaks peer protocol version 97 to 99, but this node speaks 15 to 16: upgrade this node first`,
     });
     await caller.ended;
     expect(a.warnings).toEqual([
-      `a connection from 127.0.0.1 was refused: the caller speaks peer protocol version 97 to 99, but this node speaks 15: upgrade this node first`,
+      `a connection from 127.0.0.1 was refused: the caller speaks peer protocol version 97 to 99, but this node speaks 15 to 16: upgrade this node first`,
     ]);
     expect(a.received_).toEqual([]);
   });
@@ -67,7 +67,7 @@ describe("other protocol versions", () => {
     const a = await endpoint("a");
     const caller = client(a);
     caller.socket.write(Buffer.from(OPENINGS["0.13.0"], "base64"));
-    const reason = `the caller speaks peer protocol version 5 to 14, but this node speaks 15: ${STEP}`;
+    const reason = `the caller speaks peer protocol version 5 to 14, but this node speaks 15 to 16: ${STEP}`;
     expect(await caller.answer()).toEqual({ kind: "refused", reason });
     await caller.ended;
     expect(a.warnings).toEqual([`a connection from 127.0.0.1 was refused: ${reason}`]);
@@ -80,7 +80,7 @@ describe("other protocol versions", () => {
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: server.address }]);
     await a.until("a refusal", () => a.closings.length > 0);
-    expect(a.warnings[0]).toContain(`it speaks peer protocol version 5 to 14, but this node speaks 15: ${STEP}`);
+    expect(a.warnings[0]).toContain(`it speaks peer protocol version 5 to 14, but this node speaks 15 to 16: ${STEP}`);
   });
 
   test("a caller of release 0.14.0, which also offers version 14, is accepted", async () => {
@@ -92,7 +92,7 @@ describe("other protocol versions", () => {
   });
 
   test("a rejection by a newer peer is reported unchanged", async () => {
-    const words = "the caller speaks peer protocol version 15, but this node speaks 97 to 99: upgrade the caller first";
+    const words = "the caller speaks peer protocol version 15 to 16, but this node speaks 97 to 99: upgrade the caller first";
     const server = new RawServer(helloOf("b"), () => undefined, encodeRefused(words, { min: 97, max: 99 }));
     things.push(server);
     await server.listen();

@@ -67,6 +67,7 @@ async function lead(node: RaftNode): Promise<void> {
 function counter(options: { version: number; holdAtVersion?: number }, onRun = (): void => undefined) {
   return defineMachine({
     ...options,
+    migrations: options.version === 1 ? {} : { 2: null },
     initial: { count: 0 },
     commands: {
       add(state, by: number) {

@@ -25,7 +25,7 @@ import { InvalidValue, kindOf } from "../values/values.js";
 import { type Handler, VersionedDefinition } from "../versioned/definition.js";
 import { VersionedMachine } from "../versioned/machine.js";
 import { checkVersioning } from "../versioned/options.js";
-import type { MachineCommands } from "../versioned/types.js";
+import type { MachineCommands, MachineMigrations } from "../versioned/types.js";
 import { createAdmin } from "./admin.js";
 import type { MachineDefinition, MachineOptions, PreparedCommand } from "./definition.js";
 import { EventDelivery } from "./event-delivery.js";
@@ -63,7 +63,8 @@ export function defineMachine<
   Commands extends MachineCommands<State>,
   Events = Record<never, never>,
   Queries = Record<never, never>,
->(options: MachineOptions<State, Commands, Events, Queries>): MachineDefinition<State, Commands, Events, Queries> {
+  Migrations extends MachineMigrations<State> = MachineMigrations<State>,
+>(options: MachineOptions<State, Commands, Events, Queries, Migrations>): MachineDefinition<State, Commands, Events, Queries> {
   if (options === undefined) throw invalid(`defineMachine was given no options: it needs at least ${NEEDED}`);
   options = readMachineOptions("defineMachine", options);
   const codec = checkCodec(options.codec ?? defaultCodec);
@@ -71,9 +72,10 @@ export function defineMachine<
   const initial = encodeInitial(codec, "initial", options.initial);
   const versioning = checkVersioning(options);
   const { timeLimit } = versioning;
-  const isHeld = versioning.initialVersion < versioning.version;
-  const firstState = isHeld ? encodeInitial(codec, "heldInitial", options.heldInitial) : initial;
-  const definition = new VersionedDefinition(versioning, firstState, functions, codec);
+  const initials = new Map([[versioning.version, initial]]);
+  if (versioning.initialVersion < versioning.version)
+    initials.set(versioning.initialVersion, encodeInitial(codec, "heldInitial", options.heldInitial));
+  const definition = new VersionedDefinition(versioning, initials, functions, codec);
   const { commands } = definition;
   const queries = checkQueries(options.queries, commands);
   const table = new QueryTable({ commands, queries }, codec, timeLimit);

@@ -14,6 +14,7 @@ import type {
   MachineAdmin,
   MachineAdminOptions,
   MachineCommands,
+  MachineMigrations,
   ObjectEventContext,
   VersionedCommands,
   VersioningOptions,
@@ -23,13 +24,18 @@ import type {
 export type CommandResult<Command> = Command extends (...args: never[]) => infer Result ? Result : never;
 
 /** Options of `defineMachine`. */
-export interface MachineOptions<State, Commands, Events = Record<never, never>, Queries = Record<never, never>>
-  extends VersioningOptions<State, Events> {
-  /** The version of the state's shape, a whole number from 1. Raise it when you add a migration. */
+export interface MachineOptions<
+  State,
+  Commands,
+  Events = Record<never, never>,
+  Queries = Record<never, never>,
+  Migrations = MachineMigrations<State>,
+> extends VersioningOptions<State, Events, Migrations> {
+  /** The version of the state's shape, a whole number from 1. Raise it when you add a migration, or change the keys of `initial`. */
   readonly version: number;
   /**
-   * The state of a new cluster: a plain object, an array, a Map or a Set. It is logged once, so editing it does not affect an existing
-   * cluster.
+   * The state of a new cluster: a plain object, an array, a Map or a Set. It is logged once, so editing its values does not affect an
+   * existing cluster. Adding or removing a key needs a new `version`, so keys that are computed belong in a Map.
    */
   readonly initial: State;
   /** Synchronous functions. A command that throws changes nothing. */

@@ -125,9 +125,10 @@ export class EventDelivery implements EventHandling {
         else this.#endTerm();
         if (feed.count === seen) await feed.wait(this.#stopped.signal);
       } catch (error) {
-        // A node that has stopped or is outdated reports that itself, and another member takes over its events. A group that has
-        // left this host may return.
-        if (!(error instanceof RaftError) || (error.retry !== "now" && error.reason !== "noReplica")) return this.#stop();
+        // A node that has stopped reports that itself, and another member takes over its events. A group that has left this host may
+        // return, and code that lacks a step becomes fit once other members have migrated the state.
+        if (!(error instanceof RaftError)) return this.#stop();
+        if (error.retry !== "now" && error.reason !== "noReplica" && error.code !== "outdated") return this.#stop();
         await this.#timing.sleep(ACKNOWLEDGEMENT_RETRY_MS);
       }
     }

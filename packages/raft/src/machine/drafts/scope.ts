@@ -27,8 +27,6 @@ export interface DraftOptions {
   readonly proxiedReads?: number;
   /** Whether a query gets the root's member with this key as it is stored. */
   readonly isLent?: ((key: unknown) => boolean) | undefined;
-  /** The keys that `mayHaveMissedKey` is about. */
-  readonly watchedKeys?: ReadonlySet<PropertyKey>;
 }
 
 /** Completes the message of an error. */
@@ -53,9 +51,7 @@ export class DraftScope implements ViewScope {
   readonly #stopwatch: Stopwatch | undefined;
   /** The containers of the state that the function gets as real copies, with everything in them. */
   readonly #copied: ReadonlySet<object> | null;
-  readonly #watchedKeys: ReadonlySet<PropertyKey> | undefined;
   #placements: Placements | null = null;
-  #hasMissedKey = false;
   #inheritedReads: Map<Draft, Set<string>> | null = null;
   /** For each copy that a query has received, a function that returns its path if it has changed. */
   #writeChecks: (() => string | null)[] | null = null;
@@ -78,7 +74,6 @@ export class DraftScope implements ViewScope {
     this.meter = options.meter;
     this.#stopwatch = options.stopwatch;
     this.#proxiedReads = options.proxiedReads ?? Number.POSITIVE_INFINITY;
-    this.#watchedKeys = options.watchedKeys;
     this.#isLent = options.isLent;
     this.#copied = copied;
     this.#copies = copied === null ? null : new Map();
@@ -166,15 +161,6 @@ export class DraftScope implements ViewScope {
     if (this.purpose === "query") return;
     this.#inheritedReads ??= new Map();
     this.#inheritedReads.getOrInsertComputed(draft, () => new Set()).add(key);
-  }
-
-  readAbsent(key: PropertyKey): void {
-    this.#hasMissedKey ||= this.#watchedKeys?.has(key) === true;
-  }
-
-  /** Whether the function has read a watched key of an object that lacks it, or has received real copies, which cannot tell. */
-  get mayHaveMissedKey(): boolean {
-    return this.#hasMissedKey || this.#copies !== null;
   }
 
   exposeBuiltIns(): void {

@@ -16,8 +16,6 @@ export interface ViewScope extends Scope {
   exposeBuiltIns(): void;
   /** Called when a command reads a key that an object only inherits. */
   readInherited(draft: Draft, key: string): void;
-  /** Called when the function reads a key that an object does not have. */
-  readAbsent(key: PropertyKey): void;
   /** Throws the error, and fails the call even if the function catches it. */
   fail(error: Error): never;
   /** Aborts the call, so that it is repeated with a real copy of the draft. */
@@ -134,11 +132,6 @@ class ObjectHandler implements ProxyHandler<object> {
     if (key === DRAFT) return draft;
     const value = draft.read(key);
     if (value !== ABSENT) return value;
-    return this.absent(base, key);
-  }
-
-  protected absent(base: object, key: PropertyKey): unknown {
-    this.scope.readAbsent(key);
     return this.inherited(Reflect.getPrototypeOf(base), key);
   }
 
@@ -196,7 +189,7 @@ class ArrayHandler extends ObjectHandler {
     const method = ARRAY_STAND_INS.get(key);
     if (method !== undefined) return method;
     this.scope.count(draft);
-    return this.absent(base, key);
+    return this.inherited(Reflect.getPrototypeOf(base), key);
   }
 
   protected override assign(key: PropertyKey, value: unknown): void {

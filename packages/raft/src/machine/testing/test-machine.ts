@@ -77,9 +77,10 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     const { version } = machine.code;
     if (machine.header.version > version)
       throw invalid(`cannot deploy version ${version}, because the state has been migrated to version ${machine.header.version}`);
+    this.#machine = machine;
+    this.#checkFitness();
     if (!migrate) machine.holdMigrations();
     const { code } = machine;
-    this.#machine = machine;
     this.#now = now;
     this.#maxEntryBytes = maxEntryBytes;
     this.#leader = machine.lead({
@@ -93,6 +94,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
         },
       },
       members: () => [{ name: NAME, code }],
+      allReadFormat4: () => true,
       nextUint32: () => randomInt(2 ** 32),
       warn: (message) => this.warnings.push(message),
     });
@@ -110,6 +112,12 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     this.admin = definition.admin(node);
     this.#settle();
     if (this.stateVersion < code.allowed) this.#throwWarnings();
+    this.#checkFitness();
+  }
+
+  #checkFitness(): void {
+    const { refusal, code } = this.#machine;
+    if (refusal !== null) throw invalid(`cannot deploy version ${code.version}, because ${refusal}`);
   }
 
   get now(): number {

@@ -66,7 +66,8 @@ export interface TestMachine<State, Commands, Events = Record<never, never>> {
   handle(handlers: EventHandlers<Events, ObjectEventContext>): Promise<void>;
   /**
    * Returns a machine that runs another definition on a copy of this machine's state, timers, events and clock. Throws if a migration
-   * fails, or if the definition is older than the state. This machine is unaffected.
+   * fails, or if a cluster would refuse the definition: it is older than the state, lacks a step, or changes the keys of `initial` without
+   * a new version. This machine is unaffected.
    *
    * ```ts
    * const upgraded = machine.deploy(seatsV2);

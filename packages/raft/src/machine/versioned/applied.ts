@@ -1,10 +1,10 @@
 /** The applied state of a versioned machine, as the leader's work sees it. */
-import type { Executor } from "../../runtime/api/executor.js";
+import type { Executor, LeaderContext } from "../../runtime/api/executor.js";
 import type { StateTree } from "../values/state-tree.js";
 import type { Backlog } from "./backlog.js";
 import type { VersionedDefinition } from "./definition.js";
 import type { KeyTable } from "./key-table.js";
-import type { Header } from "./snapshot.js";
+import { type Header, PATHS_FORMAT } from "./snapshot.js";
 
 export interface Applied extends Pick<Executor, "code" | "nextMigration" | "objectName" | "refusal"> {
   readonly definition: VersionedDefinition;
@@ -19,4 +19,12 @@ export interface Applied extends Pick<Executor, "code" | "nextMigration" | "obje
   readonly isPristine: boolean;
   /** True if some parts of a migrated state have been applied, but not the last. */
   readonly isPartlyMigrated: boolean;
+}
+
+/**
+ * Whether a leader may log anything in entry format 4, which release 0.14.0 cannot read. The leader records the format in the state as
+ * soon as every member speaks its protocol, so that a member that is down later does not take the format away again.
+ */
+export function mayUseFormat4({ header }: Pick<Applied, "header">, context: Pick<LeaderContext, "allReadFormat4">): boolean {
+  return header.entryFormat >= PATHS_FORMAT || context.allReadFormat4?.() === true;
 }

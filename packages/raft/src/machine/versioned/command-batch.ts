@@ -14,6 +14,7 @@ import type { CommandEffects } from "./batch-entry.js";
 import { CommandRunner, type Failure, failureOf, type Ran } from "./command-run.js";
 import { decodeAcknowledgement, encodePart, type Part, type Step } from "./entries.js";
 import { EntryWriter, type Oversize } from "./entry-writer.js";
+import type { PathRecord } from "./key-paths.js";
 import type { LeaderKeys } from "./leader-keys.js";
 import { describeFailure } from "./location.js";
 import { describeOversize } from "./oversize.js";
@@ -127,6 +128,12 @@ export class CommandBatch {
   migration(version: number, changes: readonly Change[], steps: readonly Step[]): Uint8Array | null {
     this.#writer.addAlone({ name: "", result: EMPTY, changes, steps: [...steps, { kind: "version", version }] });
     return this.take().entries[0] ?? null;
+  }
+
+  /** The record gets an entry of its own, where it can be found without decoding a batch. */
+  recordPaths(record: PathRecord): void {
+    const oversize = this.#writer.addAlone({ name: "", result: EMPTY, changes: NONE, steps: [{ kind: "paths", record }] });
+    invariant(oversize === null, "key paths fit in one entry", this.#context.name);
   }
 
   part(part: Part): Uint8Array {

@@ -22,7 +22,6 @@ import type { Applied } from "./applied.js";
 import { decodeRepair, type Handler } from "./definition.js";
 import type { Step } from "./entries.js";
 import { describeFailure } from "./location.js";
-import { describeMissing, Traces } from "./missing-keys.js";
 import type { Pipeline } from "./pipeline.js";
 import { BacklogFull, type Scope } from "./staged-backlog.js";
 
@@ -74,9 +73,6 @@ export class CommandRunner {
   readonly #pipeline: Pipeline;
   readonly #context: LeaderContext;
   readonly #hint: () => string;
-  /** The keys of `initial` that the state lacks. */
-  readonly #missing: readonly (readonly string[])[];
-  readonly #missingNames: ReadonlySet<PropertyKey>;
 
   /** `hint` gives a likely cause of failures, to append to their messages. */
   constructor(applied: Applied, pipeline: Pipeline, context: LeaderContext, hint: () => string) {
@@ -84,8 +80,6 @@ export class CommandRunner {
     this.#pipeline = pipeline;
     this.#context = context;
     this.#hint = hint;
-    this.#missing = applied.definition.initialKeys.missingFrom(applied.tree.draftBase);
-    this.#missingNames = new Set(this.#missing.flatMap((path) => path.slice(-1)));
   }
 
   /** `before` are the effects that remain even if the command is rejected. With `logsResult`, a typed call does not keep its result. */
@@ -127,8 +121,7 @@ export class CommandRunner {
     };
   }
 
-  /** With `fills`, the state first gets the keys of `initial` that it lacks. */
-  #attempt(work: Work, before: readonly Step[], fills = false, refusesEarly = false): Attempt {
+  #attempt(work: Work, before: readonly Step[], refusesEarly = false): Attempt {
     const { definition, tree } = this.#applied;
     const { pending, staged } = this.#pipeline;
     const stopwatch = this.stopwatch;
@@ -136,13 +129,11 @@ export class CommandRunner {
       codec: definition.codec,
       purpose: "command",
       pending: pending.changes,
-      watchedKeys: this.#missingNames,
       stopwatch,
       meter: this.#newMeter(),
     } as const;
     let scope!: Scope;
     const outcome = callWithDrafts(tree.draftBase, options, (state) => {
-      if (fills) definition.initialKeys.fill(state);
       scope = staged.scope(before, refusesEarly);
       return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch, this.#newMeter());
     });
@@ -158,7 +149,7 @@ export class CommandRunner {
     if (!first.outcome.ok || first.scope.excess === null || this.stopwatch.overrun !== null || isPromise(first.outcome.result))
       return first;
     first.outcome.drafts.close(AFTER_ITS_CALL);
-    return this.#attempt(work, before, false, true);
+    return this.#attempt(work, before, true);
   }
 
   #call(work: Work, before: readonly Step[]): Ran | Failure {
@@ -204,31 +195,7 @@ export class CommandRunner {
       work.call === null
         ? encodeResult(this.#applied.definition.codec, result, drafts.meter, WITH_DRAFTS)
         : keepResult(work.call, result, drafts.meter as SizeMeter, maxKeptBytes, WITH_DRAFTS);
-    if (this.#missing.length > 0 && drafts.mayHaveMissedKey) this.#checkMissingKeys(work, this.#tracesOf(result, changes, steps));
     return { title: work.title, name: work.name, result: encoded, changes, steps };
-  }
-
-  #tracesOf(result: unknown, changes: readonly Change[], steps: readonly Step[]): Traces {
-    const { codec } = this.#applied.definition;
-    const added = steps.flatMap((step) => (step.kind === "add" ? (splitCommand(step.message) ?? []) : []));
-    const stored = new Traces([changes.map(({ members }) => members), added.map(({ args }) => decode(codec, args))]);
-    // Text in a result may just report that a key has been deleted.
-    stored.nans += new Traces(result).nans;
-    return stored;
-  }
-
-  /** NaN can be intended. It is not if no argument is NaN, and it disappears when the command runs with the missing keys. */
-  #checkMissingKeys(work: Work, traces: Traces): void {
-    const hasNaN = traces.nans > 0 && new Traces(work.args()).nans === 0;
-    if (!hasNaN && !traces.hasText) return;
-    const { outcome: rerun, scope } = this.#attempt(work, [], true);
-    try {
-      const filled = rerun.ok ? this.#tracesOf(rerun.result, rerun.drafts.changes(), scope.steps) : new Traces(null);
-      if ((hasNaN && filled.nans < traces.nans) || traces.isCompletedBy(filled))
-        throw new InvalidValue(`it computed with undefined, because ${describeMissing(this.#missing)}`);
-    } finally {
-      rerun.drafts.close(AFTER_ITS_CALL);
-    }
   }
 }
 

@@ -4,10 +4,11 @@ import { shown } from "../../runtime/api/given-options.js";
 import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import type { MachineCodec } from "../values/codec.js";
 import { encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
+import { decode } from "../values/round-trip.js";
 import type { Meter } from "../values/values.js";
 import type { Item } from "./backlog.js";
 import type { BacklogName } from "./entries.js";
-import { InitialKeys } from "./missing-keys.js";
+import { pathsOf } from "./key-paths.js";
 import type { Versioning } from "./options.js";
 import { pendingEvent, pendingTimer } from "./pending.js";
 import type { RepairContext } from "./types.js";
@@ -41,8 +42,10 @@ const MAX_DELAY_MS = 3_155_760_000_000;
 
 export class VersionedDefinition {
   readonly versioning: Versioning;
+  /** The state of a new group. */
   readonly initial: Uint8Array;
-  readonly initialKeys: InitialKeys;
+  /** The key paths of `initial` and `heldInitial`, by version. */
+  readonly paths: ReadonlyMap<number, string>;
   readonly codec: MachineCodec;
   readonly commands: ReadonlyMap<string, Handler>;
   /** The `this` of migrations and repairs. */
@@ -55,13 +58,13 @@ export class VersionedDefinition {
 
   constructor(
     versioning: Versioning,
-    initial: Uint8Array,
+    initials: ReadonlyMap<number, Uint8Array>,
     functions: readonly (readonly [string, Handler])[],
     codec: MachineCodec,
   ) {
     this.versioning = versioning;
-    this.initial = initial;
-    this.initialKeys = new InitialKeys(codec, initial);
+    this.initial = initials.get(versioning.initialVersion) as Uint8Array;
+    this.paths = new Map(Array.from(initials, ([version, state]) => [version, pathsOf(decode(codec, state))]));
     this.codec = codec;
     // The commands are own properties, so a command named like a method of the context hides that method.
     const self: unknown = Object.create(this.#context(), Object.getOwnPropertyDescriptors(Object.fromEntries(functions)));

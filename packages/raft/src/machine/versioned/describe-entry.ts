@@ -47,6 +47,7 @@ function describe({ name, result, changes, steps, session }: SlotRecord): Descri
     if (step.kind === "moves") return "allows moves";
     if (step.kind === "key") return "stores a key";
     if (step.kind === "sweep") return "drops expired keys";
+    if (step.kind === "paths") return "records the key paths";
     if (step.kind === "version") return `migrates to version ${step.version}`;
     if (step.kind === "add") return step.backlog === "timers" ? "sets a timer" : "emits an event";
     return step.backlog === "timers" ? "removes a timer" : "acknowledges an event";

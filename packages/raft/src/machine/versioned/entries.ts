@@ -13,6 +13,7 @@ import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { memberInJson, writeChanges } from "../values/json-writer.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
 import type { StateTree } from "../values/state-tree.js";
+import type { PathRecord } from "./key-paths.js";
 import { encodedLengthOf, readKey, type StoredKey, writeKey } from "./key-table.js";
 
 export interface Link {
@@ -31,7 +32,9 @@ export type Step =
   | { readonly kind: "moves" }
   /** These two need entry format 3 (key-table.ts). */
   | { readonly kind: "key"; readonly key: StoredKey }
-  | { readonly kind: "sweep"; readonly time: number; readonly cutoff: number };
+  | { readonly kind: "sweep"; readonly time: number; readonly cutoff: number }
+  /** Needs entry format 4. */
+  | { readonly kind: "paths"; readonly record: PathRecord };
 
 /** The outcome of a command, a timer, an acknowledgement or a small migration. */
 export interface Effects {
@@ -64,7 +67,8 @@ const MOVES = 5;
 export const BATCH = 6;
 const KEY = 7;
 const SWEEP = 8;
-const STEP_BYTES = { add: 13, remove: 9, version: 5, moves: 1, key: 1, sweep: 17 };
+const PATHS = 9;
+const STEP_BYTES = { add: 13, remove: 9, version: 5, moves: 1, key: 1, sweep: 17, paths: 9 };
 const EMPTY = new Uint8Array(0);
 
 export const PART_HEADER_BYTES = PART_PREFIX.length + 23;
@@ -92,9 +96,12 @@ export function encodeSteps(steps: readonly Step[]): Uint8Array {
 
 function bytesOfSteps(steps: readonly Step[]): number {
   let length = 0;
-  for (const step of steps)
-    length +=
-      STEP_BYTES[step.kind] + (step.kind === "add" ? step.message.length : step.kind === "key" ? encodedLengthOf(step.key) : 0);
+  for (const step of steps) {
+    length += STEP_BYTES[step.kind];
+    if (step.kind === "add") length += step.message.length;
+    else if (step.kind === "key") length += encodedLengthOf(step.key);
+    else if (step.kind === "paths") length += Buffer.byteLength(step.record.paths);
+  }
   return length;
 }
 
@@ -112,6 +119,9 @@ function finishWith(writer: ByteWriter, steps: readonly Step[]): Uint8Array {
       writer.u8(SWEEP);
       writer.u64(step.time);
       writer.u64(step.cutoff);
+    } else if (step.kind === "paths") {
+      writer.u8(PATHS);
+      writePathRecord(writer, step.record);
     } else {
       writer.u8((step.kind === "add" ? ADD : REMOVE) + BACKLOGS.indexOf(step.backlog));
       writer.u64(step.kind === "add" ? step.at : step.id);
@@ -119,6 +129,15 @@ function finishWith(writer: ByteWriter, steps: readonly Step[]): Uint8Array {
     }
   }
   return writer.finish();
+}
+
+export function writePathRecord(writer: ByteWriter, { version, paths }: PathRecord): void {
+  writer.u32(version);
+  writer.blob(Buffer.from(paths));
+}
+
+export function readPathRecord(reader: ByteReader): PathRecord {
+  return { version: reader.u32(), paths: Buffer.from(reader.blob()).toString() };
 }
 
 export interface DecodedEffects extends Effects, Link {
@@ -145,11 +164,12 @@ export function decodeSteps(bytes: Uint8Array): Step[] {
   const steps: Step[] = [];
   while (reader.remaining > 0) {
     const code = reader.u8();
-    if (code > SWEEP || code === BATCH) throw new DecodeError(`has an effect of the unknown kind ${code}`);
+    if (code > PATHS || code === BATCH) throw new DecodeError(`has an effect of the unknown kind ${code}`);
     const backlog = BACKLOGS[code % 2] as BacklogName;
     if (code === MOVES) steps.push({ kind: "moves" });
     else if (code === KEY) steps.push({ kind: "key", key: readKey(reader) });
     else if (code === SWEEP) steps.push({ kind: "sweep", time: reader.u64(), cutoff: reader.u64() });
+    else if (code === PATHS) steps.push({ kind: "paths", record: readPathRecord(reader) });
     else if (code === VERSION) steps.push({ kind: "version", version: reader.u32() });
     else if (code >= REMOVE) steps.push({ kind: "remove", backlog, id: reader.u64() });
     else steps.push({ kind: "add", backlog, at: reader.u64(), message: reader.blob() });

@@ -9,23 +9,21 @@ import { WarningLimiter } from "../../platform/log/warning-limiter.js";
 import { type Batch, type LeaderContext, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
-import type { SliceListener } from "../values/capture.js";
 import type { Change } from "../values/change.js";
 import { encodeFailure, encodeRefusal } from "../values/messages.js";
-import type { StateTree } from "../values/state-tree.js";
 import { InvalidValue } from "../values/values.js";
-import type { Applied } from "./applied.js";
+import { type Applied, mayUseFormat4 } from "./applied.js";
 import { CommandBatch } from "./command-batch.js";
 import { PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
+import { type PathRecord, trimmed } from "./key-paths.js";
 import { LeaderKeys } from "./leader-keys.js";
 import { describeFailure } from "./location.js";
 import { type Migrated, runMigration, stateChunks } from "./migration.js";
 import { HeapShortage, MigrationBudget } from "./migration-budget.js";
-import { describeMissing } from "./missing-keys.js";
 import type { Migration } from "./options.js";
 import { nameOf } from "./pending.js";
 import { Pipeline } from "./pipeline.js";
-import { cut, stepRecords } from "./snapshot.js";
+import { pathRecords, stepRecords } from "./snapshot.js";
 import { StagedBacklog } from "./staged-backlog.js";
 import { TimerQueue } from "./timer-queue.js";
 
@@ -33,6 +31,8 @@ import { TimerQueue } from "./timer-queue.js";
 const OWN_COMMANDS = 1024;
 const OWN_BYTES = 1024 * 1024;
 const MAX_PART_BYTES = 128 * 1024;
+/** Covers the headers around the key paths, in an effects entry or a part. */
+const RECORD_OVERHEAD_BYTES = 128;
 
 const INTERRUPTED =
   "elections kept interrupting it. Raise electionTimeoutMs or reduce the load, and restart the members to try again";
@@ -74,6 +74,7 @@ export class Leader implements MachineLeader {
     if (this.#applied.refusal !== null) return Number.POSITIVE_INFINITY;
     if (this.#rewrite !== null || this.#mayChangeVersion() || this.#applied.isPartlyMigrated) return 0;
     if (pendingMigration(this.#applied) !== null) return Number.POSITIVE_INFINITY;
+    if (this.#dueRecord() !== undefined) return 0;
     const now = Date.now();
     const next = this.#timers.refresh(now);
     return next <= now && next > this.#firstUnappliedDeadline() ? Number.POSITIVE_INFINITY : next - now;
@@ -84,9 +85,9 @@ export class Leader implements MachineLeader {
     return applied.refusal === null && pendingMigration(applied) === null ? this.#keys.idleMs() : Number.POSITIVE_INFINITY;
   }
 
-  /** The pipeline drains for a migration that is ready, because that works on the applied state. */
+  /** The pipeline drains for a migration that is ready, and for a record of key paths, because both depend on the applied state. */
   mayRunAhead(): boolean {
-    return this.#pipeline?.mayGrow() === true && !this.#mayChangeVersion();
+    return this.#pipeline?.mayGrow() === true && !this.#mayChangeVersion() && this.#dueRecord() === undefined;
   }
 
   watchView(): (() => boolean) | null {
@@ -127,11 +128,17 @@ export class Leader implements MachineLeader {
       ...running(own),
       add: (command, slot) => (command === null ? batch.add(null, slot) : batch.respond(command, result, slot)),
     });
-    if (refusal !== null) return responding([], encodeRefusal("outdated", `on the leader, ${this.#context.name}, ${refusal}`));
+    if (refusal !== null) {
+      const message = `on the leader, ${this.#context.name}, ${refusal}`;
+      // Without a logged state, the members understand only a failure.
+      return responding([], header.version === 0 ? encodeFailure(message) : encodeRefusal("outdated", message));
+    }
     if (this.#rewrite !== null || this.#mayChangeVersion()) return running(this.#changeVersion(batch), "hold");
     if (header.version === 0) return responding([], encodeFailure(this.#versionFailure ?? "no state has been logged"));
     // Any other entry makes the members discard the parts of an abandoned migration, and stop reporting it.
     if (this.#applied.isPartlyMigrated) batch.addSteps([]);
+    const record = this.#dueRecord();
+    if (record !== undefined) batch.recordPaths(record);
     const own = batch.take().entries;
     const failure = pendingMigration(this.#applied) === null ? null : this.#versionFailure;
     if (failure !== null) return responding(own, encodeRefusal("migrationFailed", failure));
@@ -143,6 +150,22 @@ export class Leader implements MachineLeader {
   }
 
   // ---- Versions ----
+
+  /** The key paths to log for a state of this version. Undefined if this code does not know them, or a member could not read them. */
+  #recordOf(version: number): PathRecord | undefined {
+    const paths = this.#applied.definition.paths.get(version);
+    if (paths === undefined || !mayUseFormat4(this.#applied, this.#context)) return undefined;
+    return { version, paths: trimmed(paths, this.#context.maxEntryBytes - RECORD_OVERHEAD_BYTES) };
+  }
+
+  /** The record that the state still lacks. Code that does not know the paths logs an empty one, which only records the entry format. */
+  #dueRecord(): PathRecord | undefined {
+    const applied = this.#applied;
+    const { version, record } = applied.header;
+    if (version === 0 || record?.version === version || pendingMigration(applied) !== null) return undefined;
+    if (!mayUseFormat4(applied, this.#context)) return undefined;
+    return this.#recordOf(version) ?? (record === undefined ? { version: 0, paths: "" } : undefined);
+  }
 
   /** The members that do not allow the next version. */
   waitingFor(): readonly string[] {
@@ -156,7 +179,7 @@ export class Leader implements MachineLeader {
     return this.#versionFailure;
   }
 
-  /** A version without a migration blocks no command, so it can wait for every member, and leaves none behind. */
+  /** A null step blocks no command, so it can wait for every member, and leaves none behind. */
   #mayChangeVersion(): boolean {
     const { header, code } = this.#applied;
     if (header.version >= code.allowed || this.#versionFailure !== null) return false;
@@ -227,7 +250,7 @@ export class Leader implements MachineLeader {
     version: number,
     budget: MigrationBudget,
   ): Generator<null, Migrated & { readonly steps: readonly Step[] }> {
-    const { definition, tree } = this.#applied;
+    const { definition, header, tree } = this.#applied;
     const migration = definition.versioning.migrations.get(version);
     if (migration === undefined) return { tree, changes: [], steps: [] };
     const scope = new StagedBacklog(this.#applied).scope([]);
@@ -245,7 +268,7 @@ export class Leader implements MachineLeader {
       return result;
     };
     const onCopied = yield* budget.plan(tree, "writable");
-    const migrated = yield* runMigration(definition, tree, { migrate, onCopied, version });
+    const migrated = yield* runMigration(definition, tree, { migrate, onCopied, version, record: header.record });
     const { excess } = scope;
     if (excess !== null) throw excess;
     return { ...migrated, steps: scope.steps };
@@ -256,17 +279,20 @@ export class Leader implements MachineLeader {
    * before it.
    */
   *#rewriteState(batch: CommandBatch, version: number, budget: MigrationBudget): Rewrite {
-    const { header, isPristine } = this.#applied;
+    const { definition, header, isPristine } = this.#applied;
     const purpose = header.version > 0 ? "migration" : isPristine ? "initial state" : "conversion";
     const { tree, changes, steps } =
       purpose === "migration"
         ? yield* this.#migrate(batch, version, budget)
         : { tree: this.#applied.tree, changes: null, steps: [] };
-    if (changes !== null) yield { changes, steps };
+    const record = this.#recordOf(version);
+    if (changes !== null) yield { changes, steps: record === undefined ? steps : [...steps, { kind: "paths", record }] };
     const onCopied = yield* budget.plan(tree, "decoded");
+    const maxBytes = Math.min(MAX_PART_BYTES, this.#context.maxEntryBytes - PART_HEADER_BYTES);
+    const before = [pathRecords(record), stepRecords(steps)].values().flatMap((records) => records);
     let isFirst = true;
     let previous: Uint8Array | null = null;
-    for (const bytes of this.#chunks(tree, steps, onCopied)) {
+    for (const bytes of stateChunks(definition.codec, before, tree, maxBytes, onCopied)) {
       if (previous !== null) {
         yield { purpose, version, isFirst, isLast: false, bytes: previous };
         isFirst = false;
@@ -274,12 +300,6 @@ export class Leader implements MachineLeader {
       previous = bytes;
     }
     yield { purpose, version, isFirst, isLast: true, bytes: previous as Uint8Array };
-  }
-
-  *#chunks(tree: StateTree, steps: readonly Step[], onCopied?: SliceListener): Generator<Uint8Array, void> {
-    const maxBytes = Math.min(MAX_PART_BYTES, this.#context.maxEntryBytes - PART_HEADER_BYTES);
-    for (const record of stepRecords(steps)) yield* cut(record, maxBytes);
-    yield* stateChunks(this.#applied.definition.codec, tree, maxBytes, onCopied);
   }
 
   // ---- Timers ----
@@ -335,12 +355,10 @@ export class Leader implements MachineLeader {
     if (text !== null) this.#context.warn(text);
   }
 
-  /** A command usually fails after a deploy because it expects a field that the state does not have. */
+  /** A held release usually fails because it expects a field that the state does not have yet. */
   #hint(): string {
-    const { header, definition, tree } = this.#applied;
-    if (header.version < definition.versioning.version)
-      return `. The state still has version ${header.version}, because the next version is waiting for ${this.waitingFor().join(", ")}`;
-    const missing = definition.initialKeys.missingFrom(tree.draftBase);
-    return missing.length === 0 ? "" : `. Note that ${describeMissing(missing)}`;
+    const { header, definition } = this.#applied;
+    if (header.version >= definition.versioning.version) return "";
+    return `. The state still has version ${header.version}, because the next version is waiting for ${this.waitingFor().join(", ")}`;
   }
 }

@@ -37,12 +37,13 @@ import { Backlog } from "./backlog.js";
 import { applyBatch, slotsIn } from "./batch-entry.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
 import { applyChanges, type DecodedEffects, decodeEffects, decodePart, type Link, type Part, type Step } from "./entries.js";
+import { type Fitness, fitnessOf, storedAfter, unfitnessOn } from "./fitness.js";
 import { KeyTable } from "./key-table.js";
 import { Leader } from "./leader.js";
 import { lendState, lentMachine } from "./lending.js";
 import { writableCopy } from "./migration.js";
 import { type Finish, runQuery } from "./query.js";
-import { BATCH_FORMAT, type Header, IncomingState, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
+import { BATCH_FORMAT, type Header, IncomingState, PATHS_FORMAT, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 import type { DefinedMachine } from "./types.js";
 
 const STALE_BASE = "the state changed before this command's changes were applied, so they were discarded: try again";
@@ -72,6 +73,8 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   #incoming: IncomingState | null = null;
   /** Null before the first chunk of a snapshot. The chunks of a classic one are decoded together. */
   #restoring: RecordReader | Uint8Array[] | null = null;
+  #fitness: Fitness | null = null;
+  #obstacleToStart: (() => string | null) | undefined;
 
   constructor(definition: VersionedDefinition, objectName?: string) {
     this.objectName = objectName;
@@ -152,7 +155,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   #applyEffects({ stamp, result, changes, steps, records }: DecodedEffects): Uint8Array {
     this.#incoming = null;
     if (records !== null) {
-      this.header.entryFormat = BATCH_FORMAT;
+      this.#useFormat(BATCH_FORMAT);
       applyBatch({ result, records }, this.codec, this.tree, (each) => this.#applySteps(each, stamp));
     }
     applyChanges(this.codec, changes, this.tree);
@@ -163,14 +166,20 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   #applySteps(steps: readonly Step[], stamp: number): void {
     for (const step of steps) {
       // A large command can have an entry of format 2, even if it stores a key before the first batch entry.
-      if (step.kind === "key") this.header.entryFormat = BATCH_FORMAT;
+      if (step.kind === "key") this.#useFormat(BATCH_FORMAT);
+      if (step.kind === "paths") this.#useFormat(PATHS_FORMAT);
       if (step.kind === "version") this.header.version = step.version;
+      else if (step.kind === "paths") this.header.record = step.record;
       else if (step.kind === "remove") this[step.backlog].remove(step.id);
       else if (step.kind === "key") this.keys.add(step.key);
       else if (step.kind === "sweep") this.keys.sweep(step.time, step.cutoff);
-      else if (step.kind === "moves") this.header.entryFormat = Math.max(this.header.entryFormat, 2);
+      else if (step.kind === "moves") this.#useFormat(2);
       else this[step.backlog].add({ id: this[step.backlog].nextId, at: step.at, stamp, message: step.message.slice() });
     }
+  }
+
+  #useFormat(format: number): void {
+    this.header.entryFormat = Math.max(this.header.entryFormat, format);
   }
 
   #applyPart({ purpose, version, isFirst, isLast, bytes }: Part, index: number): void {
@@ -244,6 +253,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
 
   /** The keys that reads must not touch before the pending migrations have run. Throws if nothing may be read until then. */
   #addedKeys(): ReadonlySet<PropertyKey> {
+    if (this.isUnfit) return this.#refuseRead();
     const isPending = (version: number): boolean => version > this.header.version && version <= this.code.allowed;
     const pending = [...this.definition.versioning.migrations].flatMap(([version, each]) => (isPending(version) ? [each] : []));
     return keysAddedTo(this.tree.draftBase, pending) ?? this.#refuseRead();
@@ -315,16 +325,43 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
 
   get nextMigration(): number {
     if (this.isPristine) return Number.POSITIVE_INFINITY;
-    const { version, migrations } = this.definition.versioning;
-    let next = this.header.version + 1;
-    while (next <= version && !migrations.has(next)) next += 1;
+    let next = Math.max(1, this.header.version) + 1;
+    // A null step that would have had to add a key keeps reads waiting too, in case the member is only replaying an old state.
+    while (this.definition.versioning.nullSteps.has(next) && !this.isUnfit) next += 1;
     return next;
   }
 
   get refusal(): string | null {
     const { version } = this.definition.versioning;
-    if (this.header.version <= version) return null;
+    if (this.isPristine) return this.#obstacleToStart?.() ?? null;
+    if (this.header.version <= version) return this.#unfitness;
     return `the state has version ${this.header.version}, but this member's code has version ${version}, so it neither runs commands nor serves reads: deploy version ${this.header.version} or later`;
+  }
+
+  get #unfitness(): string | null {
+    const { header } = this;
+    if (this.isPristine) return null;
+    if (this.#fitness?.version !== header.version || this.#fitness.record !== header.record)
+      this.#fitness = fitnessOf(this.definition, header);
+    return this.#fitness.needs === null ? this.#fitness.refusal : unfitnessOn(this.tree.draftBase, this.#fitness);
+  }
+
+  get isUnfit(): boolean {
+    return this.#unfitness !== null;
+  }
+
+  get oldestVersion(): number {
+    return this.definition.versioning.oldest;
+  }
+
+  mayBeUnfitAfter(entries: readonly Uint8Array[]): boolean {
+    if (this.isPristine && entries.length === 0) return false;
+    const { refusal, needs } = fitnessOf(this.definition, storedAfter(this.header, entries));
+    return refusal !== null || needs !== null;
+  }
+
+  guardStart(obstacle: () => string | null): void {
+    this.#obstacleToStart = obstacle;
   }
 
   status(): ReturnType<Executor["status"]> {

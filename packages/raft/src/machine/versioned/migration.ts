@@ -17,6 +17,7 @@ import { put, StateTree } from "../values/state-tree.js";
 import { entriesOf, haveOneType, InvalidValue, isObject, isPromise, kindOf } from "../values/values.js";
 import type { VersionedDefinition } from "./definition.js";
 import { type Difference, differences } from "./difference.js";
+import { addedPaths, lacksPath, NO_KEYS, type PathRecord, pathsText } from "./key-paths.js";
 import type { Migration } from "./options.js";
 import { cut, stateRecords } from "./snapshot.js";
 
@@ -27,6 +28,8 @@ export interface Migrator {
   readonly onCopied?: SliceListener | undefined;
   /** The version that it produces. */
   readonly version: number;
+  /** The key paths that the old state has recorded. */
+  readonly record: PathRecord | undefined;
 }
 
 export interface Migrated {
@@ -37,7 +40,7 @@ export interface Migrated {
 
 /** Calls the migration once. Yields between the slices that it copies and checks. */
 export function* runMigration(
-  { codec, initial, versioning }: VersionedDefinition,
+  { codec, initial, paths, versioning }: VersionedDefinition,
   tree: StateTree,
   migrator: Migrator,
 ): Generator<null, Migrated> {
@@ -72,9 +75,24 @@ export function* runMigration(
     throw new InvalidValue(
       `its result lacks the key ${shown(lost)}, which both the old state and initial have: keep that key, or remove it from initial`,
     );
+  if (isLast)
+    checkNewPaths(
+      migrated,
+      kindOf(tree.root) === "object" ? migrator.record?.paths : NO_KEYS,
+      paths.get(versioning.initialVersion),
+    );
   yield* checkState(migrated);
   const next = new StateTree(migrated, false);
   return { tree: next, changes: found === null || migrated !== root ? null : checkedIfSmall(codec, next, found) };
+}
+
+/** Only new paths are required, because a command may have deleted an older one. */
+function checkNewPaths(migrated: object, before = "", after = ""): void {
+  const missing = addedPaths(before, after).filter((path) => lacksPath(migrated, path));
+  if (missing.length > 0)
+    throw new InvalidValue(
+      `its result lacks ${pathsText(missing)}, which initial has gained: assign every new key in the migration`,
+    );
 }
 
 /** Returns plain data that shares nothing with the state. Yields between slices. */
@@ -134,15 +152,20 @@ function keysMissingFrom(state: object, initial: object): string[] {
   return kindOf(initial) === "object" ? Object.keys(initial).filter((key) => !Object.hasOwn(state, key)) : [];
 }
 
-/** Yields the state in chunks of at most `maxBytes`. Throws InvalidValue for a value that the codec would change. */
+/** Yields the records `before`, and then the state, in chunks of at most `maxBytes`. Throws InvalidValue for a value that the codec would change. */
 export function* stateChunks(
   codec: MachineCodec,
+  before: Iterable<Uint8Array>,
   tree: StateTree,
   maxBytes: number,
   onSlice?: SliceListener,
 ): Generator<Uint8Array, void> {
   let small: Uint8Array = new Uint8Array(0);
-  for (const record of stateRecords(codec, tree.capture(undefined, onSlice), true)) {
+  function* records(): Generator<Uint8Array, void> {
+    yield* before;
+    yield* stateRecords(codec, tree.capture(undefined, onSlice), true);
+  }
+  for (const record of records()) {
     // Short records are joined, so that a small state takes one entry.
     small = small.length === 0 ? record : Buffer.concat([small, record]);
     if (small.length < maxBytes / 8) continue;

@@ -14,7 +14,12 @@ export interface Versioning {
   readonly allowed: number;
   /** The version at which a new state starts. It is below `version` if `heldInitial` applies. */
   readonly initialVersion: number;
+  /** The steps that are functions, by the version that they produce. */
   readonly migrations: ReadonlyMap<number, Migration>;
+  /** The steps that are declared as null. */
+  readonly nullSteps: ReadonlySet<number>;
+  /** The lowest version from which every step up to `version` is declared. */
+  readonly oldest: number;
   readonly limits: Required<NonNullable<VersioningOptions<never, unknown>["limits"]>>;
   readonly timeLimit: TimeLimit;
 }
@@ -42,30 +47,42 @@ export function checkVersioning(
       undefined,
       `has no effect, because holdAtVersion (${options.holdAtVersion}) must be less than version (${version}): set it to the version of heldInitial, or remove heldInitial`,
     );
+  const steps = checkMigrations(options.migrations ?? {}, version);
+  if (options.heldInitial !== undefined && allowed < steps.oldest)
+    throw invalid(
+      `migrations lacks step ${steps.oldest}, which a state that starts from heldInitial needs: add that migration, or declare \`${steps.oldest}: null\` if version ${steps.oldest} needs no change to the state`,
+    );
   return {
     version,
     allowed,
     initialVersion: options.heldInitial !== undefined ? allowed : version,
-    migrations: checkMigrations(options.migrations ?? {}, version),
+    ...steps,
     limits: { timers, events, keyMs, keyBytes, keyResultBytes },
     timeLimit: { ms: options.timeLimitMs },
   };
 }
 
-function checkMigrations(given: unknown, version: number): ReadonlyMap<number, Migration> {
+function checkMigrations(given: unknown, version: number): Pick<Versioning, "migrations" | "nullSteps" | "oldest"> {
   if (kindOf(given) !== "object")
     throw invalid(`migrations is ${shown(given)}: it must be an object such as { 2(state) { state.waitlist = []; } }`);
   const migrations = new Map<number, Migration>();
+  const nullSteps = new Set<number>();
   for (const [key, migration] of Object.entries(given as object) as [string, unknown][]) {
     if (!/^[1-9]\d*$/.test(key) || Number(key) < 2 || Number(key) > version)
       throw invalid(
         `migrations has the key ${shown(key)}, but version is ${version}: each key must be the version that its migration produces, from 2 up to version`,
       );
-    if (typeof migration !== "function" || Symbol.toStringTag in migration)
-      throw invalid(`migrations[${key}] is ${shown(migration)}: it must be a synchronous function`);
-    migrations.set(Number(key), migration as Migration);
+    if (migration === null) nullSteps.add(Number(key));
+    else if (typeof migration === "function" && !(Symbol.toStringTag in migration))
+      migrations.set(Number(key), migration as Migration);
+    else
+      throw invalid(
+        `migrations[${key}] is ${shown(migration)}: it must be a synchronous function, or null if the state needs no change`,
+      );
   }
-  return migrations;
+  let oldest = version;
+  while (migrations.has(oldest) || nullSteps.has(oldest)) oldest -= 1;
+  return { migrations, nullSteps, oldest };
 }
 
 /** For a value whose range depends on another one. */

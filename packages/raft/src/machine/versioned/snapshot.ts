@@ -12,11 +12,22 @@ import { checkSlice, decode, roundTrip } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
 import { type Kind, kindOfCopy, pathTo } from "../values/values.js";
 import { Backlog, type Item } from "./backlog.js";
-import { decodeChanges, decodeEffects, encodeChanges, encodeEffects, type Step } from "./entries.js";
+import {
+  decodeChanges,
+  decodeEffects,
+  encodeChanges,
+  encodeEffects,
+  readPathRecord,
+  type Step,
+  writePathRecord,
+} from "./entries.js";
+import type { PathRecord } from "./key-paths.js";
 import { KeyTable, readKey, writeKey } from "./key-table.js";
 
 /** The entry format in which commands share an entry. */
 export const BATCH_FORMAT = 3;
+/** The entry format in which a state records its key paths. */
+export const PATHS_FORMAT = 4;
 
 /** The replicated fields of a versioned machine, besides its state, timers, events and keys. */
 export interface Header {
@@ -26,8 +37,10 @@ export interface Header {
   stamp: number;
   /** The index at which a classic state was converted, or 0. */
   convertedAt: number;
-  /** The newest format of an applied entry: 2 for moves, and 3 for batches. A leader of release 0.14.0 continues in it. */
+  /** The newest format of an applied entry: 2 for moves, 3 for batches, and 4 for key paths. A leader continues in it. */
   entryFormat: number;
+  /** Present from entry format 4 on. It can be of an earlier version than the state. */
+  record?: PathRecord | undefined;
 }
 
 export interface SnapshotContents {
@@ -43,7 +56,7 @@ export interface SnapshotContents {
 
 const FORMAT = 1;
 const CHUNK_BYTES = 1024 * 1024;
-const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7, steps: 8, keys: 9 } as const;
+const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7, steps: 8, keys: 9, paths: 10 } as const;
 const RECORD_HEADER_BYTES = 5;
 const ITEM_RECORD_BYTES = 128 * 1024;
 const STEPS_PER_RECORD = 1024;
@@ -76,6 +89,7 @@ export function writeSnapshot(
   if (keys.time > 0) fields.u64(keys.time);
   const records = [
     [Uint8Array.of(...SNAPSHOT_PREFIX, FORMAT, ...record(RECORD.header, fields.finish()))],
+    pathRecords(header.record),
     listRecords(RECORD.timers, Array.from(timers.items.values()), writeItem),
     listRecords(RECORD.events, Array.from(events.items.values()), writeItem),
     listRecords(RECORD.keys, keys.all(), writeKey),
@@ -107,6 +121,16 @@ function* listRecords<Each>(
     writer = new ByteWriter();
   }
   if (writer.length > 0) yield record(kind, writer.finish());
+}
+
+/** In the parts of a state, this record comes first. */
+export function pathRecords(paths: PathRecord | undefined): Uint8Array[] {
+  return [...listRecords(RECORD.paths, paths === undefined ? [] : [paths], writePathRecord)];
+}
+
+/** The key paths in the first part of a state, if it has any. */
+export function leadingRecordOf(part: Uint8Array): PathRecord | undefined {
+  return part[0] === RECORD.paths ? readPathRecord(new ByteReader(part, RECORD_HEADER_BYTES)) : undefined;
 }
 
 /** The records of a large migration's changes to timers and events, which precede its state. They need entry format 2. */
@@ -181,9 +205,11 @@ export class RecordReader {
       this.timers.nextId = reader.u64();
       this.events.nextId = reader.u64();
       if (reader.remaining > 0) header.entryFormat = reader.u8() + 1;
-      if (header.entryFormat > BATCH_FORMAT)
+      if (header.entryFormat > PATHS_FORMAT)
         throw new Error(`the machine's log has entry format ${header.entryFormat}: upgrade Quorate on this member`);
       if (reader.remaining > 0) this.keys.time = reader.u64();
+    } else if (kind === RECORD.paths) {
+      header.record = readPathRecord(reader);
     } else if (kind === RECORD.keys) {
       while (reader.remaining > 0) this.keys.add(readKey(reader));
     } else if (kind === RECORD.root) {
@@ -214,9 +240,10 @@ export class IncomingState {
     this.#reader = new RecordReader(codec, "state");
   }
 
-  /** The changes to timers and events that take effect together with the state. */
+  /** The changes to timers and events, and the key paths, that take effect together with the state. */
   get steps(): readonly Step[] {
-    return this.#reader.steps;
+    const { steps, header } = this.#reader;
+    return header.record === undefined ? steps : [...steps, { kind: "paths", record: header.record }];
   }
 
   /** Returns the state after its last part. The part must not be modified afterwards. */

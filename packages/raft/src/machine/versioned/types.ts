@@ -20,14 +20,79 @@ export type MachineCommands<State> = Readonly<Record<string, (state: State, ...a
 /** The arguments that a caller passes to a command. */
 export type CommandArguments<Command> = Command extends (state: never, ...args: infer Arguments) => unknown ? Arguments : never;
 
+/** The steps between versions. A function's parameter has the type of `initial`, unless it declares another. */
+export type MachineMigrations<State> = Readonly<
+  Record<number, ((this: RepairContext, state: State) => State | LiteralHint) | CallableFunction | null>
+>;
+
+/** Keeps the compiler from widening the literals and tuples in a migration's result, which it infers before the state's type. */
+export type LiteralHint = "" | 0 | true | [] | LiteralHint[] | { [key: string]: LiteralHint };
+
+/** Makes the compiler check the result of each migration that declares the type of the old state. */
+export type CheckedMigrations<Migrations, State> = number extends keyof Migrations
+  ? unknown
+  : {
+      readonly [Version in keyof Migrations]: Migrations[Version] extends (state: infer Old) => infer Result
+        ? CheckedMigration<Old, Result, StateAfter<`${Version & (number | string)}`, Migrations, State>, State>
+        : unknown;
+    };
+
+/**
+ * The type that a migration must also have. One whose parameter accepts the current state may modify it in place, and may then return one
+ * of its members by accident, as `(state) => (state.list = [])` does.
+ */
+export type CheckedMigration<Old, Result, Next, State> = [Old, State] extends [State, Old]
+  ? unknown
+  : [State, Extract<Result, object>] extends [Old, State[keyof State]]
+    ? unknown
+    : [Extract<Result, object>, Old] extends [never, Next]
+      ? unknown
+      : (state: never) => Next;
+
+/** The type that the next function declares for its parameter, or `State` after the last function. */
+export type StateAfter<Version extends string, Migrations, State> =
+  NextVersion<Version> extends `${infer Next extends keyof Migrations & number}`
+    ? Migrations[Next] extends null
+      ? StateAfter<`${Next}`, Migrations, State>
+      : Migrations[Next] extends (state: infer Old) => unknown
+        ? [Old, State] extends [State, Old]
+          ? unknown
+          : Old
+        : unknown
+    : State;
+
+/** Adds 1 to a decimal number. */
+export type NextVersion<
+  Version extends string,
+  Digit extends number = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8,
+> = Version extends `${infer Tens}9`
+  ? `${Tens extends "" ? 1 : NextVersion<Tens>}0`
+  : Digit extends unknown
+    ? Version extends `${infer Tens}${Digit}`
+      ? `${Tens}${[1, 2, 3, 4, 5, 6, 7, 8, 9][Digit]}`
+      : never
+    : never;
+
 /** The options of `defineMachine` for migrations, timers and events. */
-export interface VersioningOptions<State, Events> {
+export interface VersioningOptions<State, Events, Migrations = MachineMigrations<State>> {
   /**
-   * Functions that change the state's shape, keyed by the version that they produce. Each takes effect once, when no voter with
-   * older code is left, and commands run on the older code until then. A version without a migration leaves the state unchanged. Through `this`, a migration can also
-   * change the pending timers and events.
+   * The steps between versions, keyed by the version that they produce: a function that changes the state, or null if the state needs no
+   * change. Every step from a stored state's version to `version` must be declared. A function takes effect once, when no voter with
+   * older code is left, and commands run on the older code until then. Through `this`, it can also change the pending timers and events.
+   *
+   * If a function declares the old state's type, the compiler checks its result against `initial`, or against the type that the next
+   * function declares.
+   *
+   * ```ts
+   * defineMachine({
+   *   version: 3,
+   *   initial: { cents: 0 },
+   *   migrations: { 2: null, 3: (old: { dollars: number }) => ({ cents: old.dollars * 100 }) },
+   *   commands: { deposit: (state, cents: number) => (state.cents += cents) },
+   * });
+   * ```
    */
-  readonly migrations?: Readonly<Record<number, (this: RepairContext, state: State) => void>>;
+  readonly migrations?: Migrations & NoInfer<CheckedMigrations<Migrations, State>>;
   /** Postpones the migrations beyond this version, so that you can still roll back. The code must then handle both versions. */
   readonly holdAtVersion?: number | undefined;
   /**

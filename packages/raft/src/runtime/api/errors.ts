@@ -56,7 +56,7 @@ export type RaftErrorCode =
    * stored results are gone and a retry could execute a command twice.
    */
   | "sessionExpired"
-  /** The member's definition does not match the state's version. Without a `reason`, the state is newer: deploy its version. */
+  /** The member's definition does not match the state. Without a `reason`, it is older, lacks a step, or has other keys in `initial`. */
   | "outdated"
   /** An option or argument is invalid. The message gives its name, the valid range and the remedy. */
   | "invalidArgument"

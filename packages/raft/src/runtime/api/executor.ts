@@ -57,9 +57,17 @@ export interface Executor {
   readonly code: CodeVersion;
   /** The name of the object that this instance belongs to, without its kind. Undefined for any other group or node. */
   readonly objectName?: string | undefined;
-  /** Why this member may neither run commands nor serve reads, or null if it may. */
+  /** Why this code may neither run commands nor serve reads on the applied state, or null if it may. Requests ask `Group.refusal`. */
   readonly refusal: string | null;
-  /** The lowest version above the state's that has a migration, or that this code does not know. Infinity if there is no state yet. */
+  /** Whether the reason is that the code lacks a step or has other key paths (machine/versioned/fitness.ts). */
+  readonly isUnfit?: boolean;
+  /** The lowest version of a state for which the code declares every step. */
+  readonly oldestVersion?: number;
+  /** False if the code will surely not be unfit once these entries have been applied. */
+  mayBeUnfitAfter?(entries: readonly Uint8Array[]): boolean;
+  /** Until a state has been logged, the result of `obstacle` is this instance's `refusal`, so that it logs no initial state. */
+  guardStart?(obstacle: () => string | null): void;
+  /** The lowest version above the state's that this code does not declare as a null step. Infinity if there is no state yet. */
   readonly nextMigration: number;
   /** How many accesses to the state have thrown `migrationPending`. The node compares it, because a query can catch the error. */
   readonly refusedReads: number;
@@ -117,6 +125,8 @@ export interface LeaderContext {
   readonly migrations?: MigrationListener;
   /** The members of the latest configuration. `code` is null unless the member is connected and has announced it. */
   members(): readonly { readonly name: string; readonly code: CodeVersion | null }[];
+  /** Whether every member speaks a peer protocol with entry format 4, and on a host, every host. Absent in offline tools. */
+  allReadFormat4?(): boolean;
   readHeap?(): HeapReading | null;
   /** Monotonic milliseconds. Default: `Date.now`, which a test machine controls. */
   readonly now?: () => number;

@@ -13,7 +13,7 @@ import type { RaftStart } from "../../core/start.js";
 import type { MemberId } from "../../core/types.js";
 import type { LeaderHint, RaftError } from "../api/errors.js";
 import { EventStream } from "../api/event-stream.js";
-import { type Executor, executorOf } from "../api/executor.js";
+import { type Executor, executorOf, pendingMigration } from "../api/executor.js";
 import { checkEntryLimit, createMachine } from "../api/machine-factory.js";
 import type { NodeEvent, NodeStatus } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
@@ -24,6 +24,7 @@ import { memberName, memberOf } from "../member-id.js";
 import type { Clock, PeerAddress, PeerHello } from "../ports.js";
 import type { Task } from "../task.js";
 import { Timers } from "../timers.js";
+import { type Feature, lowestVersionIn, supports } from "../wire/features.js";
 import type { PeerLog, Tombstone } from "../wire/notes.js";
 import type { GroupPayload } from "../wire/payload.js";
 import type { GroupContext, ProcessServices } from "./context.js";
@@ -82,6 +83,8 @@ export interface HostServices {
   obstacleToChange(group: Group): string | null;
   leave(done: () => void): void;
   tombstoneOf(group: number): Tombstone | null;
+  obstacleToStart(kind: string | undefined): string | null;
+  commonProtocol(): number;
   readonly reasonToKeepData: string | null;
 }
 
@@ -188,6 +191,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.newMachine = () => {
       const machine = checkEntryLimit(createMachine(newMachine), hostProcess.options.maxEntryBytes);
       this.loader.claim(machine);
+      if (host !== undefined) executorOf(machine)?.guardStart?.(() => host.obstacleToStart(kind));
       return machine;
     };
     this.newRaft = newRaft ?? ((start) => new Raft(start));
@@ -216,6 +220,25 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   get executor(): Executor | null {
     const started = this.#started;
     return started === null || started.execution === null ? null : (executorOf(started.runner.machine) ?? null);
+  }
+
+  /**
+   * Why this member may neither run commands nor serve reads, or null if it may. A member that is replaying an old state may lack a step
+   * that its group no longer needs. Until it has caught up, it therefore only counts as ahead, and its reads wait.
+   */
+  get refusal(): string | null {
+    const { executor } = this;
+    const refusal = executor?.refusal ?? null;
+    if (executor === null || refusal === null) return null;
+    return pendingMigration(executor) === null || this.#started?.catchUp.hasCaughtUp === true ? refusal : null;
+  }
+
+  /** Whether every member speaks the protocol version of the feature, and on a host, every host. */
+  allSupport(feature: Feature): boolean {
+    if (this.#started === null) return false;
+    const ofHosts = this.#host?.commonProtocol();
+    const ofMembers = lowestVersionIn(this.#started.raft, this.hostProcess.peers, ofHosts ?? 0);
+    return supports({ version: Math.min(ofMembers, ofHosts ?? ofMembers) }, feature);
   }
 
   get state(): NodeStatus["state"] {

@@ -1,11 +1,16 @@
 /** Takes a group from its stored data to the callback of `open`, which lifecycle.ts holds meanwhile. */
 import { InvariantViolation } from "../../core/invariants.js";
+import type { Raft } from "../../core/raft.js";
+import type { Executor } from "../api/executor.js";
 import { asOpeningError } from "../api/given-options.js";
+import { DAY_MS } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
+import { GROUP } from "../log/group-log.js";
 import { REMEDY } from "../log/remedy.js";
 import { asError, runTask, type Task } from "../task.js";
 import type { Lifecycle } from "./lifecycle.js";
 import { notExecuted } from "./outcomes.js";
+import { type RequestTarget, submitRead } from "./requests.js";
 import { closeDirectory, type DirectoryUser } from "./shutdown.js";
 import { canLeadAlone, type StartedGroup } from "./start-group.js";
 import type { LoadedState, StateLoader } from "./state-loader.js";
@@ -54,12 +59,34 @@ function closedWhileLoading(group: DirectoryUser, lifecycle: Lifecycle): void {
   closeDirectory(group, () => opened?.(refusal));
 }
 
-export function finishOpening({ running }: Pick<OpeningGroup<StateMachine>, "running">, lifecycle: Lifecycle): void {
+export function finishOpening(
+  group: RequestTarget & Pick<OpeningGroup<StateMachine>, "close"> & { readonly number: number },
+  lifecycle: Lifecycle,
+): void {
+  const { running, executor } = group;
   const opened = lifecycle.takeOnOpened();
+  if (running === null || !canLeadAlone(running.raft)) return opened?.(null);
   // A sole voter has no leader to wait for. It campaigns here rather than when its core starts, so that a program that subscribes
   // to events as soon as the node is open still sees the election.
-  if (running !== null && canLeadAlone(running.raft)) running.driver.feed((raft, now) => raft.campaign(now));
-  opened?.(null);
+  running.driver.feed((raft, now) => raft.campaign(now));
+  // One group must not keep a host from starting.
+  if (group.number !== GROUP || executor === null || !mayBeUnfit(executor, running.raft)) return opened?.(null);
+  // No other member could ever serve, so unfit code fails to start. A stale read waits until the whole log has been applied.
+  submitRead(group, "stale", DAY_MS, () => {
+    const refusal = group.executor?.isUnfit === true ? group.executor.refusal : null;
+    if (refusal === null) return opened?.(null);
+    group.clock.setImmediate(() => group.close(() => opened?.(notExecuted("outdated", refusal, { retry: "never" }))));
+  });
+}
+
+/** Spares a correct program the wait for the replay, during which it would miss the node's first events. */
+function mayBeUnfit(executor: Executor, raft: Raft): boolean {
+  const commands: Uint8Array[] = [];
+  for (let index = raft.lastApplied + 1; index <= raft.lastLogIndex; index += 1) {
+    const entry = raft.entryAt(index);
+    if (entry?.type === "command") commands.push(entry.data);
+  }
+  return executor.mayBeUnfitAfter?.(commands) === true;
 }
 
 export function failOpening(group: Pick<OpeningGroup<StateMachine>, "close">, lifecycle: Lifecycle, error: Error): void {

@@ -42,7 +42,7 @@ const URGENT_BYTES = 64 * 1024;
 
 /** What a request needs of the group that serves it. */
 export interface RequestTarget<Machine extends StateMachine = StateMachine>
-  extends Pick<GroupContext, "obstacle" | "clock" | "isNonMember" | "leader" | "options" | "timers"> {
+  extends Pick<GroupContext, "obstacle" | "refusal" | "clock" | "isNonMember" | "leader" | "options" | "timers"> {
   readonly running: StartedGroup<Machine> | null;
   readonly executor: Executor | null;
   readonly proposals: Proposals;
@@ -423,9 +423,9 @@ export function refuseIfStopped(node: RequestTarget): RaftError | null {
   return null;
 }
 
-/** Code that is older than the state would misread it, and misinterpret the results of commands. */
+/** Code that was not written for the state would misread it, and misinterpret the results of commands. */
 function refuseIfOutdated(node: RequestTarget): RaftError | null {
-  const refusal = node.executor?.refusal ?? null;
+  const { refusal } = node;
   return refusal === null ? null : notExecuted("outdated", refusal);
 }
 

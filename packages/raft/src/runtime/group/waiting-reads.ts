@@ -64,7 +64,8 @@ function awaitMigration(
     since: { time: now },
     timeout: expiresAt - now,
     settled: false,
-    isDue: () => read.settled || pending() !== version || node.running?.versions?.migrationFailure !== null,
+    isDue: () =>
+      read.settled || pending() !== version || node.refusal !== null || node.running?.versions?.migrationFailure !== null,
     settle: (error) =>
       done(error?.code === "timeout" ? notExecuted("timeout", `timeoutMs elapsed, and ${message}`, PENDING) : error),
   };

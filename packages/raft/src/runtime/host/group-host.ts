@@ -34,6 +34,7 @@ import { jobsOf } from "./backups/jobs.js";
 import { Transfers } from "./backups/transfers.js";
 import { FormatNotices } from "./common/format-notices.js";
 import { GroupCensus } from "./common/group-census.js";
+import { HostProtocol } from "./common/host-protocol.js";
 import { type HostView, hasStarted, listOf, type Root } from "./common/host-view.js";
 import { TIMEOUTS } from "./common/timeouts.js";
 import { ConfirmedLeaders } from "./departures/confirmed-leaders.js";
@@ -116,6 +117,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly transfers: Transfers;
   readonly backups: BackupCalls;
   readonly #formatNotices: FormatNotices;
+  readonly #protocol: HostProtocol;
   readonly leaders: ConfirmedLeaders;
   readonly guard: MarkGuard;
   readonly lameDuck: LameDuck;
@@ -158,6 +160,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.exchange = exchange;
     const directory = (): Directory | null => this.#process.directory;
     this.#formatNotices = new FormatNotices(root);
+    this.#protocol = new HostProtocol(root);
     const phases = this.#phases;
     const fence = new RemovalFence(disk);
     const local = new LocalGroups({
@@ -206,7 +209,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
     this.placer = placer;
     this.retireCalls = new RetireCalls({ root, placer });
-    this.#calls = new GroupCalls({ root, local, removals, confirmations, capacity, placer });
+    this.#calls = new GroupCalls({ root, census, local, removals, confirmations, capacity, placer });
     const newNode = (record: GroupRecord): Group => this.#newNode(record, true);
     const transfers = new Transfers(root, exchange, jobsOf({ root, local, phases, reserve, directory, newNode }));
     this.transfers = transfers;
@@ -279,6 +282,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
         this.onRemoved(() => this.#stopGroups(true, done));
       },
       warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfHost() : [])],
+      obstacleToStart: (kind) => this.census.obstacleToStart(kind),
+      commonProtocol: () => this.#protocol.version,
       tombstoneOf: (group) => this.#local.tombstones.get(group) ?? null,
       get reasonToKeepData() {
         return warnings().reasonToKeepData;
@@ -318,6 +323,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.routing.tick();
     if (this.#local.isClosed) return;
     this.#formatNotices.tick();
+    this.#protocol.tick();
     this.placer.tick();
     const started = this.#started;
     if (started === null) return this.#readiness?.tick();

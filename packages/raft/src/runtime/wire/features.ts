@@ -5,17 +5,36 @@
  *
  * The layout of a handshake's opening must not change while a release that can join a cluster still offers an older version.
  */
+import type { Configuration } from "../../core/membership/configuration.js";
+import type { MemberId } from "../../core/types.js";
 import type { PeerHello } from "../ports.js";
 
 export const FEATURES = {
   /** Everything that release 0.14.0 supports. A peer that lacks it is refused, so no other code needs to ask. */
   base: 15,
+  /** Entry format 4 of versioned machines. A leader asks `mayUseFormat4` (machine/versioned/applied.ts). */
+  entryFormat4: 16,
 } as const;
+
+export type Feature = keyof typeof FEATURES;
+
+const NEWEST = Math.max(...Object.values(FEATURES));
 
 /** The remedy for a peer that lacks `base`. */
 export const UPGRADE_STEP = "upgrade every member to release 0.14.0 first, or stop all members and upgrade them together";
 
 /** Pass the result of `peers.helloOf`. A member that is not connected supports nothing, because it may have been rolled back. */
-export function supports(peer: Pick<PeerHello, "version"> | null, feature: keyof typeof FEATURES): boolean {
+export function supports(peer: Pick<PeerHello, "version"> | null, feature: Feature): boolean {
   return peer !== null && peer.version >= FEATURES[feature];
+}
+
+/** The version that every member speaks, including the learners, or 0 if none is known. A member that is not connected counts as `ifDown`. */
+export function lowestVersionIn(
+  { id: own, configuration: { members } }: { readonly id: MemberId; readonly configuration: Configuration },
+  peers: { helloOf(id: MemberId): PeerHello | null },
+  ifDown: number,
+): number {
+  let lowest = members.length === 0 ? 0 : NEWEST;
+  for (const { id } of members) if (id !== own) lowest = Math.min(lowest, peers.helloOf(id)?.version ?? ifDown);
+  return lowest;
 }

@@ -124,7 +124,7 @@ export const GROUP_NOTES = {
   mismatches: note(74, { term: u64, mismatches: listOf(mismatch, MAX_MISMATCHES, "mismatches") }),
   /** The microseconds that a versioned leader takes to run a command (group/admission/cost.ts). */
   runCost: note(77, { mean: u64, proven: u64 }),
-  /** The sender's replica is about to stop, and must not be given the leadership. */
+  /** The sender's replica is about to stop or has unfit code, and must not be given the leadership. */
   replicaClosing: note(84, {}),
   migrationFailed: note(85, { failure: struct<MigrationFailure>({ version: u32, message: text(4 * MAX_FAILURE_CHARACTERS) }) }),
   /** Precedes a forwarded membership change that has `force` (group/membership/sole-initial-member.ts). */

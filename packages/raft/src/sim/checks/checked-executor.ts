@@ -39,6 +39,9 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
     get refusal() {
       return inner.refusal;
     },
+    get isUnfit() {
+      return inner.isUnfit === true;
+    },
     get nextMigration() {
       return inner.nextMigration;
     },

@@ -13,9 +13,17 @@ export function definitionsOf({ stateMachine, deploys = [] }: Definitions): read
   return [stateMachine, ...deploys];
 }
 
-/** The code version of each definition. Both of its numbers are 0 for a byte-level state machine. */
-export function codesOf(workload: Definitions): readonly CodeVersion[] {
-  return definitionsOf(workload).map((create) => executorOf(create())?.code ?? { version: 0, allowed: 0 });
+export interface Release extends CodeVersion {
+  /** The lowest version of a state for which the definition declares every step. */
+  readonly oldest: number;
+}
+
+/** The versions of each definition. They are 0 for a byte-level state machine. */
+export function codesOf(workload: Definitions): readonly Release[] {
+  return definitionsOf(workload).map((create) => {
+    const executor = executorOf(create());
+    return { version: 0, allowed: 0, ...executor?.code, oldest: executor?.oldestVersion ?? 0 };
+  });
 }
 
 /**

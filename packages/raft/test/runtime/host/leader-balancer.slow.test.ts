@@ -19,7 +19,8 @@ function restart(fleet: Fleet, name: string, thenMs: number): void {
   fleet.run(thenMs);
 }
 
-const machine = (version: number) => defineMachine({ version, initial: {}, commands: { none() {} } }) as never;
+const machine = (version: number) =>
+  defineMachine({ version, migrations: version === 1 ? {} : { 2: null }, initial: {}, commands: { none() {} } }) as never;
 
 test("a closing host spreads its groups over the other voters, and by default they stay there", () => {
   const fleet = new Fleet("abc", 90);

@@ -221,7 +221,7 @@ describe("a host that returns wakes no group whose log it has", () => {
 
   test("but it announces its code version, so that an idle group gets the new version", () => {
     // With a migration, the last host with the old code would lead, and its restart would wake the group.
-    const next = define({ version: 2 });
+    const next = define({ version: 2, migrations: { 2: null } });
     let deployed = "";
     const each = (name: string) => ({
       stateMachine: (deployed.includes(name) ? next : counter) as never,

@@ -170,7 +170,7 @@ describe("versions", () => {
   test("a caller that supports only newer versions gets a readable rejection, whatever its body", () => {
     expect(opening(envelope(1, 97, 99, Uint8Array.of(1, 2, 3)))).toEqual({
       ok: false,
-      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 15: upgrade this node first",
+      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 15 to 16: upgrade this node first",
     });
   });
 

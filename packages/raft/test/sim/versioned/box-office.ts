@@ -33,6 +33,8 @@ export interface BoxOffice {
   reminders?: Reminders;
   /** Since version 3. */
   prices?: number[];
+  /** Since version 5. */
+  limits?: { bytes: number };
 }
 
 interface Reminders {
@@ -80,37 +82,55 @@ const deterministic = {
 
 export const version1 = defineMachine({ version: 1, initial: initial("first"), commands: deterministic });
 
+function initialOf(version: number): BoxOffice {
+  return {
+    ...initial(`edition ${version}`),
+    reminders: noReminders(),
+    ...(version >= 3 && { prices: [1] }),
+    ...(version >= 5 && { limits: { bytes: MAX_ENTRY_BYTES } }),
+  };
+}
+
+interface Variant {
+  readonly holdAtVersion?: number;
+  readonly hasHeldInitial?: true;
+  readonly isBroken?: true;
+  /** The steps up to this version have been deleted. */
+  readonly oldest?: number;
+}
+
 /** Version 3 changes the rule for booking codes and the unit of the takings. Its migration is too large for one entry. */
-function laterVersion(version: 2 | 3 | 4, { holdAtVersion, isBroken }: { holdAtVersion?: number; isBroken?: true } = {}) {
-  const prices = (): number[] => Array.from({ length: 60 }, () => Math.random());
-  const edited: BoxOffice = { ...initial(`edition ${version}`), reminders: noReminders() };
-  if (version >= 3) edited.prices = [1];
+function laterVersion(version: 2 | 3 | 4 | 5, { holdAtVersion, isBroken, hasHeldInitial, oldest = 1 }: Variant = {}) {
+  const steps: Record<number, ((state: BoxOffice) => void) | null> = {
+    2(state) {
+      state.reminders = noReminders();
+      state.edition = `migrated on ${new Date().toISOString()}`;
+    },
+    3(state) {
+      if (state.prices !== undefined) state.reminders?.mistakes.push("the migration ran twice");
+      state.prices = Array.from({ length: 60 }, () => Math.random());
+      state.takings *= 100;
+      if (!isBroken) return;
+      broken.attempts += 1;
+      throw new Error("a bug in the migration");
+    },
+    4: null,
+    5: (state) => (state.limits = { bytes: MAX_ENTRY_BYTES }),
+  };
   return defineMachine({
     version,
     holdAtVersion,
-    initial: edited,
-    migrations: {
-      2: (state) => {
-        state.reminders = noReminders();
-        state.edition = `migrated on ${new Date().toISOString()}`;
-      },
-      ...(version >= 3 && {
-        3: (state: BoxOffice) => {
-          if (state.prices !== undefined) state.reminders?.mistakes.push("the migration ran twice");
-          state.prices = prices();
-          state.takings *= 100;
-          if (!isBroken) return;
-          broken.attempts += 1;
-          throw new Error("a bug in the migration");
-        },
-      }),
-    },
+    initial: initialOf(version),
+    heldInitial: hasHeldInitial && initialOf(holdAtVersion ?? version),
+    migrations: Object.fromEntries(Object.entries(steps).filter(([step]) => Number(step) > oldest && Number(step) <= version)),
     events: {} as { reminded: number },
     commands: {
       ...deterministic,
       ticket(state) {
         // Only the held release expects to find an older state.
         const isInCents = holdAtVersion === undefined ? version >= 3 : this.version >= 3;
+        if (version >= 5 && holdAtVersion === undefined && state.limits === undefined)
+          state.reminders?.mistakes.push("code of version 5 ran without its limits");
         if (isInCents) state.takings += 99 * PRICE;
         return deterministic.ticket(state);
       },
@@ -163,5 +183,8 @@ export const version2 = laterVersion(2);
 export const version3Held = laterVersion(3, { holdAtVersion: 2 });
 export const version3Broken = laterVersion(3, { isBroken: true });
 export const version3 = laterVersion(3);
-/** It has no migration of its own. */
+/** Its step is null. */
 export const version4 = laterVersion(4);
+/** These add a key, and have deleted the migrations to versions 2 and 3. */
+export const version5Held = laterVersion(5, { holdAtVersion: 4, hasHeldInitial: true, oldest: 3 });
+export const version5 = laterVersion(5, { oldest: 3 });

@@ -134,6 +134,18 @@ test("a migration that fails is reported with its reason", () => {
   expect(timeline.at(-1)).toMatch(/the migration to version 2 failed and changed nothing: SyntaxError/);
 });
 
+test.each<[string, { version: number; initial: { n: number; limit?: number }; migrations?: Record<number, null> }, RegExp]>([
+  ["adds a key without a new version", { version: 1, initial: { n: 0, limit: 1 } }, /initial adds state\.limit/],
+  ["adds a key in a null step", { version: 2, initial: { n: 0, limit: 1 }, migrations: { 2: null } }, /adds state\.limit/],
+  ["lacks a step", { version: 3, initial: { n: 0 }, migrations: { 3: null } }, /migrations lacks step 2/],
+])("a release that %s is reported with its reason", (_title, options, reason) => {
+  const commands = { add: (state: { n: number }) => (state.n += 1) };
+  const first = defineMachine({ version: 1, initial: { n: 0 }, commands });
+  const deploys = [defineMachine({ ...options, commands })];
+  const workload = { name: "unfit", stateMachine: first, deploys, operation: () => first.operation("add") };
+  expect(explainPlan(drawPlan(1, CALM), workload).timeline.at(-1)).toMatch(reason);
+});
+
 test("deploys must be a list of definitions", () => {
   expect(() => simulate({ workload: { ...registers, deploys: registers.stateMachine as never } })).toThrow("it must be a list");
 });

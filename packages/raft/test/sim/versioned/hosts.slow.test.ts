@@ -6,7 +6,7 @@ import { seedCount } from "@quorate/test-support";
 import { assert, expect, onTestFinished, test, vi } from "vitest";
 import type { RaftError, RaftHost, RaftNode } from "../../../src/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
-import { brokenCents, cents, DEPOSIT, dollars, heldCents, type Release, withNotes } from "../../machine/bank.js";
+import { brokenCents, cents, DEPOSIT, dollars, heldCents, onlyCents, type Release, withNotes } from "../../machine/bank.js";
 import { Fleet } from "../../runtime/host/fleet.js";
 import { NO_TIMEOUT } from "../no-timeout.js";
 
@@ -158,6 +158,7 @@ test.each(seeds)(
     expect(deploys.ofGroups(({ machine }) => machine?.stateVersion)).toEqual([2, 2, 2]);
 
     await deploys.roll(cents, order.slice(2));
+    await deploys.roll(onlyCents, deploys.shuffled());
     await deploys.finish();
     // Only a read of a host's own replica has to wait for a migration that rewrites values.
     expect(deploys.errors.filter(({ call, error }) => call !== "read" || error.reason !== "migrationPending")).toEqual([]);

@@ -9,7 +9,7 @@ const SEEDS = Number(process.env["VERSIONED_SEEDS"] ?? 6);
 const FIRST_SEED = Number(process.env["VERSIONED_FIRST_SEED"] ?? 1);
 
 test("every check passes while releases are deployed and rolled back", NO_TIMEOUT, () => {
-  const total = { writes: 0, fired: 0, canceled: 0, migrated: 0, rolledBack: 0, retried: 0 };
+  const total = { writes: 0, fired: 0, canceled: 0, migrated: 0, withoutOldSteps: 0, rolledBack: 0, retried: 0 };
   const pipelined: Record<string, number> = {};
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
     const { plan, workload, reached, pipelines } = runOf(seed);
@@ -23,6 +23,7 @@ test("every check passes while releases are deployed and rolled back", NO_TIMEOU
     total.fired += reached.fired;
     total.canceled += reached.canceled;
     if (reached.stateVersion > 1) total.migrated += 1;
+    if (reached.stateVersion === 5) total.withoutOldSteps += 1;
   }
   console.log(`${SEEDS} seeds: ${JSON.stringify({ ...total, pipelined })}`);
   // Without this activity, passing would mean nothing.

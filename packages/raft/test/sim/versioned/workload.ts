@@ -25,6 +25,8 @@ import {
   version3Broken,
   version3Held,
   version4,
+  version5,
+  version5Held,
 } from "./box-office.js";
 import { PipelineCoverage } from "./pipeline-coverage.js";
 
@@ -35,8 +37,8 @@ const HANDLER_MICROS = 150_000;
 /** The first definition, and those that are deployed over it. */
 const HISTORIES = [
   [version1, version2, version3Broken, version3],
-  [version1, version3, version4],
-  [version2, version3Held, version3],
+  [version1, version3, version4, version5],
+  [version2, version3Held, version3, version5Held, version5],
 ] as const;
 
 /** Ticket numbers are consecutive, and every release counts the takings in its own unit. The other operations have other keys, and any result. */
@@ -90,7 +92,7 @@ function operation(random: SeededRandom, customer: number, release: unknown): Cl
 }
 
 function violation(machine: Machine): string | null {
-  const { seats, booked, released, reminders, prices, recent, takings, tickets: sold } = machine.state;
+  const { seats, booked, released, reminders, prices, limits, recent, takings, tickets: sold } = machine.state;
   const { stateVersion = 0, timers = 0 } = executorOf(machine)?.status() ?? {};
   if (takings !== sold * PRICE * (stateVersion >= 3 ? 100 : 1))
     return `${sold} tickets have made ${takings} in version ${stateVersion}`;
@@ -100,6 +102,7 @@ function violation(machine: Machine): string | null {
   if (timers !== (reminders?.pending.size ?? 0)) return `${reminders?.pending.size} reminders have ${timers} timers`;
   if (stateVersion > 0 && Math.min(3, stateVersion) !== 1 + [reminders, prices].filter(Boolean).length)
     return `the state does not have the shape of version ${stateVersion}`;
+  if (stateVersion >= 5 !== (limits !== undefined) && stateVersion > 0) return `version ${stateVersion} has the wrong limits`;
   return reminders?.mistakes[0] ?? null;
 }
 

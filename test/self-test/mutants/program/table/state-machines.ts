@@ -208,8 +208,8 @@ pipeline.stage([], command.steps);`,
     {
       id: "VP11",
       title: "a version changes while commands are unapplied",
-      find: "=== true && !this.#mayChangeVersion();",
-      replace: "=== true;",
+      find: "=== true && !this.#mayChangeVersion() &&",
+      replace: "=== true &&",
       caughtBy: { file: "machine/pipeline" },
     },
   ]),
@@ -220,11 +220,25 @@ pipeline.stage([], command.steps);`,
       {
         id: "VM09",
         title: "code that is older than the state runs commands and serves reads",
-        find: "if (this.header.version <= version) return null;",
-        replace: "if (this.header.version <= version + 1) return null;",
+        find: "if (this.header.version <= version) return this.#unfitness;",
+        replace: "if (this.header.version <= version + 1) return this.#unfitness;",
       },
     ],
   ),
+  ...bugsIn("packages/raft/src/machine/versioned/fitness.ts", "machine/fitness", [
+    {
+      id: "VF01",
+      title: "code with a new key in initial runs on a state without it",
+      find: "added.length + removed.length === 0",
+      replace: "removed.length === 0",
+    },
+    {
+      id: "VF02",
+      title: "a state skips a migration that has been deleted",
+      find: "from >= versioning.oldest",
+      replace: "from + 1 >= versioning.oldest",
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/api/executor.ts", "sim/versioned/seeds", [
     {
       id: "VD01",

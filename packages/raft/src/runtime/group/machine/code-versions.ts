@@ -1,6 +1,7 @@
 /**
  * What the members of a `defineMachine` group tell each other, so that the leader knows who can run commands, and when it may migrate:
- * the version of their code, that they are closing, and that the leader's migration has failed.
+ * the version of their code, that they are closing, and that the leader's migration has failed. A member whose code is unfit
+ * announces that it is closing, because it can neither take over nor count toward a migration.
  *
  * Announcements are not needed for safety, because a member whose code does not match the state notices that itself. They therefore
  * stay out of the log, which also keeps them from outliving the process that made them.
@@ -13,7 +14,7 @@ import { MAX_FAILURE_CHARACTERS } from "../../wire/notes.js";
 import { encodeNote } from "../../wire/payload.js";
 import type { GroupContext } from "../context.js";
 
-type Context = Pick<GroupContext, "clock" | "hostProcess" | "isClosing" | "number" | "options">;
+type Context = Pick<GroupContext, "clock" | "hostProcess" | "isClosing" | "number" | "options" | "refusal">;
 
 export class CodeVersions {
   readonly #group: Context;
@@ -24,6 +25,7 @@ export class CodeVersions {
   readonly #announced = new Map<MemberId, { readonly boot: number; readonly code: CodeVersion | null }>();
   #sentTerm = 0;
   #sentAt = 0;
+  #sentUnfit = false;
   #toldOfClosing: Set<MemberId> | null = null;
   #failure: (MigrationFailure & { readonly term: Term }) | null = null;
 
@@ -41,8 +43,12 @@ export class CodeVersions {
     if (to !== leaderId) return;
     const { clock, options } = this.#group;
     const now = clock.now();
-    if (currentTerm === this.#sentTerm && now - this.#sentAt < options.electionTimeoutMs * 1000) return;
-    if (!this.#send(to, { kind: "codeVersion", code: this.#own })) return;
+    // The leader recognizes an outdated member by its version.
+    const isUnfit = this.#group.refusal !== null && this.#executor().status().stateVersion <= this.#own.version;
+    const isRecent = currentTerm === this.#sentTerm && now - this.#sentAt < options.electionTimeoutMs * 1000;
+    if (isRecent && isUnfit === this.#sentUnfit) return;
+    if (!this.#send(to, isUnfit ? { kind: "replicaClosing" } : { kind: "codeVersion", code: this.#own })) return;
+    this.#sentUnfit = isUnfit;
     this.#sentTerm = currentTerm;
     this.#sentAt = now;
   }
@@ -88,7 +94,7 @@ export class CodeVersions {
     return known?.code === null && known.boot === (this.#group.hostProcess.peers.helloOf(member)?.boot ?? known.boot);
   }
 
-  /** Whether the member is closing, outdated or ahead. Code that is newer than this member's may have any migration. */
+  /** Whether the member is closing, outdated, unfit or ahead. Code that is newer than this member's may have any migration. */
   leadsLast(member: MemberId): boolean {
     const executor = this.#executor();
     if (member === this.#raft.id) return executor.refusal !== null || pendingMigration(executor) !== null;

@@ -18,6 +18,16 @@ export function standInFor(machine: StateMachine): StateMachine & WithExecutor {
 /** No closure may refer to the executor, which holds the state. */
 function lastReportOf(executor: Executor): Executor {
   const status = executor.status();
-  const { code, refusal, nextMigration, slotsIn } = executor;
-  return { code, refusal, nextMigration, slotsIn, refusedReads: 0, status: () => status, warnings: () => [], lead: refuse };
+  const { code, refusal, isUnfit = false, nextMigration, slotsIn } = executor;
+  return {
+    code,
+    refusal,
+    isUnfit,
+    nextMigration,
+    slotsIn,
+    refusedReads: 0,
+    status: () => status,
+    warnings: () => [],
+    lead: refuse,
+  };
 }

@@ -10,7 +10,7 @@ const MAX_OBSTACLES = 8;
 const MIN_STALL_MS = 2000;
 
 interface Subject
-  extends Pick<RequestTarget, "clock" | "executor" | "leader" | "options" | "running">,
+  extends Pick<RequestTarget, "clock" | "leader" | "options" | "refusal" | "running">,
     Pick<GroupContext, "warning"> {
   readonly hostProcess: { readonly diskShortage: string | null };
 }
@@ -57,16 +57,16 @@ export class Health {
 
   /** All known reasons, for `status().obstacles`. */
   get obstacles(): readonly string[] {
-    const { executor, running } = this.#group;
-    const current = [executor?.refusal ?? null, running?.driver.outOfSpace ?? this.stall];
+    const { refusal, running } = this.#group;
+    const current = [refusal, running?.driver.outOfSpace ?? this.stall];
     return [...new Set([...this.#warnings, ...current.filter((each) => each !== null)])];
   }
 
   /** The most urgent problem that needs an operator's attention, or null. A leader that is merely absent is not one. */
   get fault(): string | null {
-    const { executor, running } = this.#group;
+    const { refusal, running } = this.#group;
     if (running?.runner.isDropped === true) return STATE_DROPPED;
-    return running?.driver.outOfSpace ?? this.stall ?? executor?.refusal ?? this.#warnings.at(-1) ?? this.#recovering;
+    return running?.driver.outOfSpace ?? this.stall ?? refusal ?? this.#warnings.at(-1) ?? this.#recovering;
   }
 
   get #recovering(): string | null {

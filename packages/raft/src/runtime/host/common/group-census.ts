@@ -20,6 +20,7 @@ const BIT = {
   awake: 32,
   withEvents: 64,
   nonMembers: 128,
+  unfit: 256,
 };
 const BITS = Object.entries(BIT) as [keyof typeof BIT, number][];
 
@@ -36,8 +37,10 @@ export class GroupCensus {
   readonly present = new Set<Group>();
   /** Listeners for the groups that enter or leave `present`. */
   readonly onPresence = new Set<(group: Group, isPresent: boolean) => void>();
-  /** The replicas that have stopped, or whose code is older than their state. */
+  /** The replicas that have stopped, or whose code was not written for their state. */
   readonly broken = new Set<Group>();
+  /** The running replicas whose code lacks a step, or has other key paths. */
+  readonly unfit = new Set<Group>();
   readonly leaders = new Set<Group>();
   /** The replicas that know no leader, or are not running. */
   readonly leaderless = new Set<Group>();
@@ -55,6 +58,12 @@ export class GroupCensus {
 
   get size(): number {
     return this.#entries.size;
+  }
+
+  /** Why this host must start no group of this kind, or null. Unfit code would give it a state that the other hosts cannot serve. */
+  obstacleToStart(kind: string | undefined): string | null {
+    const group = this.unfit.values().find((each) => each.kind === kind);
+    return group === undefined ? null : `this host starts no new group of this kind, because ${describeUnfit(group)}`;
   }
 
   add(group: Group): void {
@@ -93,6 +102,10 @@ export class GroupCensus {
   }
 }
 
+export function describeUnfit({ name, refusal }: Group): string {
+  return `its code does not fit the group ${JSON.stringify(name)}, where ${refusal}`;
+}
+
 function entryOf(group: Group): Entry {
   const { isUp, running } = group;
   // A host also keeps a node for a group that it has left, or has yet to be added to.
@@ -103,7 +116,8 @@ function entryOf(group: Group): Entry {
     (isMember ? BIT.replicas : 0) |
     (isUp && !isMember ? BIT.nonMembers : 0) |
     (raft !== undefined ? BIT.present : 0) |
-    (isMember && (group.hasStopped || group.executor?.refusal != null) ? BIT.broken : 0) |
+    (isMember && (group.hasStopped || group.refusal !== null) ? BIT.broken : 0) |
+    (raft !== undefined && group.executor?.isUnfit === true && group.refusal !== null ? BIT.unfit : 0) |
     (leads ? BIT.leaders : 0) |
     (isMember && raft?.leaderId == null ? BIT.leaderless : 0) |
     (raft?.quiescent === false ? BIT.awake : 0) |

@@ -15,6 +15,7 @@ import { asUnknown } from "../../group/sessions/retry-until-known.js";
 import type { AbortableCall } from "../../process/abortable-call.js";
 import { attempt, startCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
+import type { GroupCensus } from "../common/group-census.js";
 import { listOf, type Root, requestList, started } from "../common/host-view.js";
 import { isBeingRemoved } from "../common/marked-hosts.js";
 import { awaitRestore } from "../common/restore-waits.js";
@@ -29,6 +30,7 @@ import type { Removals } from "./removals.js";
 
 interface Parts<Machine extends StateMachine> {
   readonly root: Root;
+  readonly census: Pick<GroupCensus, "obstacleToStart">;
   readonly local: LocalGroups<Machine>;
   readonly removals: Removals;
   readonly confirmations: RemovalConfirmations;
@@ -123,6 +125,8 @@ export class GroupCalls<Machine extends StateMachine> {
     const initial = this.initialConfigurationOf(name, members);
     // After a restart, a group can be open before the list has it.
     const isKnown = listOf(started(this.#root)).isTaken(name) || local.find(name) !== null;
+    const obstacle = isKnown ? null : this.#parts.census.obstacleToStart(kind);
+    if (obstacle !== null) throw notExecuted("outdated", obstacle);
     const endCreation = isKnown ? capacity.reserveExisting(name) : capacity.reserve(name, initial.voters);
     if (endCreation instanceof RaftError) throw endCreation;
     const applied = yield* attempt(this.#propose(call, encodeCreate(name, initial, kind)));

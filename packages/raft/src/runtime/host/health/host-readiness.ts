@@ -1,6 +1,7 @@
 /**
  * Decides when a rolling deploy may continue: group 0 serves, and each local replica has caught up once. Groups that arrive or lose
- * their leader afterwards do not count, because one tenant must not take its hosts out of service.
+ * their leader afterwards do not count, because one tenant must not take its hosts out of service. An unfit replica does count,
+ * because its cause is the release.
  *
  * A replica quiesces only if it has its leader's whole log, so an idle group needs no check. An awake one proves the same with a read.
  */
@@ -8,6 +9,7 @@
 import type { Index, Micros } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
 import { submitRead } from "../../group/requests.js";
+import { describeUnfit } from "../common/group-census.js";
 import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf } from "../common/host-view.js";
 import { TIMEOUTS } from "../common/timeouts.js";
 import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "../lifecycle/descriptor-reserve.js";
@@ -48,6 +50,8 @@ export class HostReadiness {
     const { root } = this.#host;
     if (root.isUp && this.#host.lameDuck.isLeaving) return "the host is being removed from the cluster";
     if (!root.readiness.isReady) return root.readiness.obstacle;
+    const [unfit] = this.#host.census.unfit;
+    if (unfit !== undefined) return `the host cannot serve, because ${describeUnfit(unfit)}`;
     if (this.#isMostlyBroken) return this.#describeBroken();
     if (this.#stage.is !== "catchingUp") return "the host is opening its groups";
     const { pending } = this.#stage;
@@ -75,7 +79,8 @@ export class HostReadiness {
    */
   whenDecided(timeoutMs: number, done: () => void): void {
     const { clock, health, hasStopped, readiness } = this.#host.root;
-    const isFaulty = hasStopped || health.stall !== null || (readiness.isReady && this.#isMostlyBroken);
+    const isFaulty =
+      hasStopped || health.stall !== null || (readiness.isReady && (this.#isMostlyBroken || this.#host.census.unfit.size > 0));
     const hasTimeLeft = clock.now() < this.#startedAt + timeoutMs * 1000;
     if (this.obstacle === null || isFaulty || !hasTimeLeft) return done();
     clock.setTimer(clock.now() + POLL_MICROS, () => this.whenDecided(timeoutMs, done));
@@ -94,7 +99,9 @@ export class HostReadiness {
     }
     const { pending } = this.#stage;
     for (const group of pending) {
-      if (!census.awake.has(group) || census.broken.has(group)) this.#finish(group, pending);
+      // Fitness is known only once the log has been applied.
+      const isIdle = !census.awake.has(group) && group.running?.raft.lastApplied === group.running?.raft.commitIndex;
+      if (isIdle || census.broken.has(group)) this.#finish(group, pending);
       else if (!census.leaderless.has(group)) this.#read(group, pending);
     }
     this.#skipLeaderless(pending);

@@ -166,7 +166,7 @@ export class GroupLocator {
     const hasReplica = node !== undefined && !node.isNonMember;
     const hosts = hostsOf(this.#host.root).filter((id) => id !== own || hasReplica);
     const voting = hosts.filter((id) => voters.includes(id) || votersOutgoing.includes(id));
-    const isServing = hasReplica && !node.hasStopped && !node.isHostClosing && node.executor?.refusal == null;
+    const isServing = hasReplica && !node.hasStopped && !node.isHostClosing && node.refusal === null;
     return { voters: voting.map(memberName).sort(), local: isServing && voting.some((id) => id === own) };
   }
 }
