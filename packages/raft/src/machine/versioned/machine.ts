@@ -323,6 +323,10 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     return this;
   }
 
+  get startVersion(): number | null {
+    return this.isPristine ? this.definition.versioning.initialVersion : null;
+  }
+
   get nextMigration(): number {
     if (this.isPristine) return Number.POSITIVE_INFINITY;
     let next = Math.max(1, this.header.version) + 1;

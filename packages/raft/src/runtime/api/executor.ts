@@ -69,6 +69,8 @@ export interface Executor {
   guardStart?(obstacle: () => string | null): void;
   /** The lowest version above the state's that this code does not declare as a null step. Infinity if there is no state yet. */
   readonly nextMigration: number;
+  /** The version at which this member would start the state as its first leader. Null once there is a state. */
+  readonly startVersion: number | null;
   /** How many accesses to the state have thrown `migrationPending`. The node compares it, because a query can catch the error. */
   readonly refusedReads: number;
   /** Whether the results of commands with a `key` are stored. */

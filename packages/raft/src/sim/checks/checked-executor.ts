@@ -45,6 +45,9 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
     get nextMigration() {
       return inner.nextMigration;
     },
+    get startVersion() {
+      return inner.startVersion;
+    },
     get refusedReads() {
       return inner.refusedReads;
     },

@@ -309,12 +309,67 @@ describe("a group that is created during a deploy", () => {
       expect(() => define({ ...second, holdAtVersion, heldInitial: { count: 7 } })).toThrow("heldInitial has no effect");
   });
 
-  test("causes a warning on a canary without a hold", () => {
-    const { fleet, deploy, seen } = start("abc", 0);
+  test.each(["a", "ab"])("starts at the old version while only %s have the new one, and is migrated later", async (hosts) => {
+    const { fleet, deploy, add, seen } = start("abc", 0);
+    deploy(hosts, second);
+    for (const name of "uvwxyz") fleet.create("a", name);
+    for (const name of "uvwxyz") expect(await add("a", name)).toBe(1);
+    deploy("bc", second);
+    for (const name of "uvwxyz") expect(await add("a", name)).toBe(102);
+    expect(seen.warnings).toEqual([]);
+  });
+
+  test("waits for an old voter that is slow to open it", async () => {
+    const { fleet, deploy, add } = start("abc", 0);
+    deploy("ab", second);
+    fleet.at("c").virtualDisk.faults.extraSyncMicros = 30_000;
+    for (const name of "uvwxyz") {
+      fleet.create("a", name);
+      expect(await add("a", name)).toBe(1);
+    }
+  });
+
+  test.each(["running", "down"])("serves its first command promptly with a third voter that is %s", async (third) => {
+    const { fleet, deploy, add } = start("abc", 0);
+    deploy("abc", second);
+    fleet.at("c").virtualDisk.faults.extraSyncMicros = 5000;
+    if (third === "down") fleet.kill("c");
+    fleet.run(5000);
+    for (const name of "uvwxyz") {
+      const startedAt = fleet.now;
+      fleet.create("a", name);
+      expect(await add("a", name)).toBe(201);
+      expect(fleet.now - startedAt).toBeLessThan(0.3);
+    }
+  });
+
+  /** Host a is the first leader, and no transfer succeeds. */
+  function createWithoutTransfers(hosts: string) {
+    const started = start("abc", 0);
+    const { fleet, deploy, release } = started;
+    deploy(hosts, second);
+    Object.assign(release, { priority: 5 });
     deploy("a", second);
-    for (const name of "xyz") fleet.create("a", name);
-    fleet.run(2000);
+    const { peers } = fleet.at("a").host.root.hostProcess;
+    const send = peers.send.bind(peers);
+    vi.spyOn(peers, "send").mockImplementation((name, payload, channel) => {
+      const decoded = decodePayload(payload);
+      return (decoded.ok && decoded.kind === "message" && decoded.message.type === "TimeoutNow") || send(name, payload, channel);
+    });
+    fleet.create("a", "g0");
+    fleet.run(10_000);
+    return started;
+  }
+
+  test("starts at the new version, with a warning, if a majority has it and the old voter cannot take over", async () => {
+    const { add, seen } = createWithoutTransfers("b");
+    expect(await add("a")).toBe(201);
     expect(seen.warnings).toContainEqual(expect.stringContaining("deploy with holdAtVersion and heldInitial"));
+  });
+
+  test("is not started by a canary even if no old voter can take over", () => {
+    const { nodeOn } = createWithoutTransfers("");
+    expect(nodeOn("a").status()).toMatchObject({ role: "leader", machine: { stateVersion: 0 } });
   });
 });
 

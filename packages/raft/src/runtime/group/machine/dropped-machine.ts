@@ -18,12 +18,13 @@ export function standInFor(machine: StateMachine): StateMachine & WithExecutor {
 /** No closure may refer to the executor, which holds the state. */
 function lastReportOf(executor: Executor): Executor {
   const status = executor.status();
-  const { code, refusal, isUnfit = false, nextMigration, slotsIn } = executor;
+  const { code, refusal, isUnfit = false, nextMigration, startVersion, slotsIn } = executor;
   return {
     code,
     refusal,
     isUnfit,
     nextMigration,
+    startVersion,
     slotsIn,
     refusedReads: 0,
     status: () => status,

@@ -6,11 +6,18 @@
  * A leader that is ahead prefers a voter with the old code to the migration. Commands therefore run on the old code until the last old
  * voter stops, and a rollback remains possible for that long. Leadership only ever moves to a voter that allows a lower version, so it
  * cannot go back and forth.
+ *
+ * Logging the initial state of a new group is decided like a migration, so that a canary creates nothing that its peers cannot serve:
+ *
+ * 1. The leader transfers to a running voter whose code is older than the version at which the leader would start. That voter would start
+ *    at a lower version, so these transfers end too.
+ * 2. It waits up to an election timeout for the running voters to announce their versions, but not for a host that is down.
+ * 3. It starts the group itself only if a quorum has that version. Every majority then includes a voter that can serve.
  */
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Index, MemberId, Micros, Term } from "../../../core/types.js";
-import { type Executor, pendingMigration } from "../../api/executor.js";
+import { type CodeVersion, type Executor, pendingMigration } from "../../api/executor.js";
 import type { GroupContext } from "../context.js";
 import type { CodeVersions } from "./code-versions.js";
 
@@ -20,17 +27,18 @@ const MAX_FAILED_TRANSFERS = 2;
 export interface Facts {
   /** False if the leader is outdated, or its migration has failed. */
   readonly canMigrate: boolean;
-  /** Whether some voter can run commands on the state. */
+  /** Whether some voter can run commands on the state, or would start a new group at a lower version. */
   readonly hasSuccessor: boolean;
   /** Whether such a voter may still announce itself. */
   readonly expectsSuccessor: boolean;
+  /** Whether a quorum has the code for the version that the leader would log. */
   readonly isQuorumAhead: boolean;
   readonly failedTransfers: number;
   /** Whether the last transfer has failed just now. */
   readonly hasJustFailed: boolean;
 }
 
-/** `refuse` fails the commands with the reason, and `wait` keeps them waiting. */
+/** `migrate` also starts a new group. `refuse` fails the commands with the reason, and `wait` keeps them waiting. */
 export type Decision = "transfer" | "migrate" | "refuse" | "wait";
 
 function decideSuccession(facts: Facts): Decision {
@@ -42,9 +50,16 @@ function decideSuccession(facts: Facts): Decision {
 }
 
 interface SuccessionParts {
-  readonly group: Pick<GroupContext, "clock" | "options">;
+  readonly group: Pick<GroupContext, "clock" | "hostProcess" | "options">;
   readonly raft: Raft;
   readonly versions: CodeVersions;
+}
+
+interface Survey extends Pick<Facts, "isQuorumAhead"> {
+  /** Best first. */
+  readonly successors: readonly MemberId[];
+  /** Whether any other voter might turn out to be a successor. */
+  readonly hasUnknown: boolean;
 }
 
 export class Succession {
@@ -52,9 +67,11 @@ export class Succession {
   reviewAt: Micros | null = null;
   /** While it is true, the leader must not start a batch. */
   isWaiting = false;
+  /** Whether forwarded requests wait too. Most new groups wait briefly for an announcement, and a retry would take longer. */
+  keepsRequests = false;
   readonly #parts: SuccessionParts;
   readonly #electionMicros: Micros;
-  /** The migration that this leader has decided on. It then runs to its end, even if an old voter returns. */
+  /** The migration or start that this leader has decided on. It then runs to its end, even if an old voter returns. */
   #granted: number | null = null;
   /** It outlasts a term, because a target that cannot win an election can still depose this leader. */
   #failedTransfers = 0;
@@ -77,22 +94,22 @@ export class Succession {
 
   /** Call it between batches, when the whole log is applied. `since` is when this member was elected. */
   review(executor: Executor, hasFailed: boolean, since: Micros): void {
-    const pending = pendingMigration(executor);
+    // No code is older than version 1, and a leader that cannot store the initial state must tell the callers.
+    const start = hasFailed || executor.startVersion === 1 ? null : executor.startVersion;
+    const pending = start ?? pendingMigration(executor);
     const isOutdated = executor.refusal !== null;
     if (!isOutdated && (pending === null || (pending === this.#granted && !hasFailed))) return this.#endReview(pending);
-    const { raft, group, versions } = this.#parts;
-    const now = group.clock.now();
+    const now = this.#parts.group.clock.now();
     this.#countFailure();
     const announcementsEnd = since + this.#electionMicros;
     const isEarly = now < announcementsEnd;
-    const { successors, hasUnknown } = this.#survey(executor, now);
-    const isAhead = (id: MemberId): boolean =>
-      !versions.isClosing(id) && (versions.of(id)?.allowed ?? 0) >= executor.nextMigration;
+    const { successors, hasUnknown, isQuorumAhead } =
+      start === null ? this.#surveyForState(executor, now) : this.#surveyForStart(start, now);
     const decision = decideSuccession({
       canMigrate: !isOutdated && !hasFailed,
       hasSuccessor: successors.length > 0,
       expectsSuccessor: isEarly && hasUnknown,
-      isQuorumAhead: hasQuorum(raft.configuration, isAhead),
+      isQuorumAhead,
       failedTransfers: this.#failedTransfers,
       hasJustFailed: now < this.#pausedUntil,
     });
@@ -103,6 +120,7 @@ export class Succession {
     // The core refuses a transfer during a membership change.
     if (decision === "transfer") this.#transferTo(successors[this.#failedTransfers % successors.length] as MemberId, now);
     this.isWaiting = !isOutdated && !hasFailed;
+    this.keepsRequests = start !== null && isEarly && decision === "wait";
     if (isEarly) this.reviewAt = announcementsEnd;
     else this.reviewAt = this.isWaiting || successors.length > 0 ? now + this.#electionMicros : null;
   }
@@ -114,19 +132,43 @@ export class Succession {
     this.reviewAt = granted === null ? null : this.#parts.group.clock.now() + this.#electionMicros;
   }
 
-  /** The voters that can run commands on the state, best first, and whether any other might turn out to be one. */
-  #survey(executor: Executor, now: Micros): { readonly successors: MemberId[]; readonly hasUnknown: boolean } {
-    const { raft, versions } = this.#parts;
+  /** The successors are the voters that can run commands on the state. */
+  #surveyForState(executor: Executor, now: Micros): Survey {
     const { stateVersion } = executor.status();
     // An outdated member does not know the later migrations, and any voter that is not outdated is better.
     const tooNew = executor.refusal === null ? executor.nextMigration : Number.POSITIVE_INFINITY;
+    return {
+      ...this.#findSuccessors(now, (code) => code === null || (code.version >= stateVersion && code.allowed < tooNew)),
+      isQuorumAhead: this.#hasQuorum(({ allowed }) => allowed >= executor.nextMigration),
+    };
+  }
+
+  /** The successors are the running voters that could not serve a state of version `start`. */
+  #surveyForStart(start: number, now: Micros): Survey {
+    const { hostProcess } = this.#parts.group;
+    return {
+      ...this.#findSuccessors(now, (code, id) => !hostProcess.isDown(id) && (code === null || code.version < start)),
+      isQuorumAhead: this.#hasQuorum(({ version }) => version >= start),
+    };
+  }
+
+  #hasQuorum(counts: (code: CodeVersion) => boolean): boolean {
+    const { raft, versions } = this.#parts;
+    return hasQuorum(raft.configuration, (id) => {
+      const code = versions.of(id);
+      return code !== null && counts(code);
+    });
+  }
+
+  /** `mayQualify` gets null for a voter that has not announced its code. */
+  #findSuccessors(now: Micros, mayQualify: (code: CodeVersion | null, id: MemberId) => boolean): Omit<Survey, "isQuorumAhead"> {
+    const { raft, versions } = this.#parts;
     const successors: MemberId[] = [];
     let hasUnknown = false;
     // Even a voter with priority 0 is better than a leader that cannot serve.
     for (const id of new Set([...raft.successors(now).map((each) => each.id), ...raft.configuration.voters])) {
       const [code, progress] = [versions.of(id), raft.progress.get(id)];
-      if (progress === undefined || versions.isClosing(id)) continue;
-      if (code !== null && (code.version < stateVersion || code.allowed >= tooNew)) continue;
+      if (progress === undefined || versions.isClosing(id) || !mayQualify(code, id)) continue;
       const isRecovering = now - progress.recoveringAt < this.#electionMicros;
       if (code === null || progress.unreachable || isRecovering) hasUnknown = true;
       else successors.push(id);
