@@ -13,6 +13,7 @@
 import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
 import type { Index, Micros } from "../../core/types.js";
+import { asOpeningError } from "../api/given-options.js";
 import type { NodeEvent } from "../api/node.js";
 import { DAY_MS } from "../api/node-call-options.js";
 import type { KindHooks } from "../api/object-kinds.js";
@@ -64,6 +65,7 @@ import { GroupLocator } from "./locating/group-locator.js";
 import { GroupSurveys } from "./locating/group-surveys.js";
 import { knownGroup, locateByName } from "./locating/locate-call.js";
 import type { GroupLocation } from "./locating/location.js";
+import { KindGuard } from "./objects/kind-guard.js";
 import { findObject } from "./objects/object-finder.js";
 import { Capacity } from "./placement/capacity.js";
 import type { PlacementOptions } from "./placement/options.js";
@@ -138,6 +140,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly #calls: GroupCalls<Machine>;
   readonly #rebuildSteps: RebuildSteps<Machine>;
   readonly #warnings: HostWarnings;
+  readonly #kindGuard: KindGuard;
   /** Null until group 0 has started. */
   #startedParts: StartedParts | null = null;
   /** Null until its first use. */
@@ -223,6 +226,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     });
     this.rebuilds = new RebuildCalls({ root, exchange });
     this.#warnings = new HostWarnings(this);
+    this.#kindGuard = new KindGuard(this, { disk, local, directory });
   }
 
   /** Null until group 0 has started. The other parts exist before, because a program can already make calls that wait for it. */
@@ -246,6 +250,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       idleHeartbeatMicros: this.#options.idleHeartbeatMicros,
       newWatch: (hostProcess) => new SilenceWatch(hostProcess),
       others: (find) => this.#reconciler.findGroups(find),
+      beforeBoot: (boot) => this.#kindGuard.beforeBoot(boot),
       purge: {
         settleTimeouts: TIMEOUTS.purgeSettle,
         idleData: () => this.#reconciler.idleData(),
@@ -391,11 +396,19 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
         for (const { node } of known) node.close(() => undefined);
         return done(error);
       }
-      const openings = known.map((hosted) => () => this.#local.open(hosted));
-      // Only the list knows the groups that run elsewhere. A stale read waits until it has been replayed.
-      const replay = () => perform((replayed) => submitRead(this.root, "stale", undefined, () => replayed(null)));
-      runTask(() => together([replay, ...openings], MAX_CONCURRENT), done);
+      runTask(
+        () => this.#openGroups(known),
+        (refusal) => (refusal === null ? done(null) : this.close(() => done(asOpeningError("dataDirectory", refusal)))),
+      );
     });
+  }
+
+  *#openGroups(known: readonly HostedGroup<Machine>[]): Task<void> {
+    yield* this.#kindGuard.check();
+    const openings = known.map((hosted) => () => this.#local.open(hosted));
+    // Only the list knows the groups that run elsewhere. A stale read waits until it has been replayed.
+    const replay = () => perform((replayed) => submitRead(this.root, "stale", undefined, () => replayed(null)));
+    yield* together([replay, ...openings], MAX_CONCURRENT);
   }
 
   /** The groups that this host has opened. */

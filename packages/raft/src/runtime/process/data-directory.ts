@@ -43,6 +43,8 @@ export interface DirectoryOptions extends Omit<Ports, "transport">, Pick<LogOpti
   readonly refusalOfNew?: Error | null;
   /** The last chance to abort startup. The directory is locked, but still unchanged. */
   readonly beforeChanges?: (done: (error: Error | null) => void) => void;
+  /** Runs once the directory has been accepted, just before the boot counter is raised to `boot`. */
+  readonly beforeBoot?: ((boot: number) => Task<void>) | undefined;
 }
 
 /** How the warnings about a directory end, by which the simulator recognizes them. */
@@ -243,6 +245,7 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: FindO
   const joined = isDecided ? owner.joined : joins ? { takenInAt: null } : null;
   const identity: Identity = { ...owner, ...(others !== undefined && { mark: HOST_MARK }), joined, boot: owner.boot + 1 };
   try {
+    yield* options.beforeBoot?.(identity.boot) ?? [];
     yield* writeIdentity(disk, identity);
   } catch (error) {
     yield* perform((done) => opened.log.close(() => done(null)));

@@ -41,7 +41,7 @@ export interface HostPurge {
   eraseNames(): Task<void>;
 }
 
-export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
+export interface ManyGroups extends Pick<DirectoryOptions, "beforeBoot" | "onPinned"> {
   /** See RaftOptions. Requires that peer processes are monitored. */
   readonly idleHeartbeatMicros: Micros;
   readonly others: FindOthers;

@@ -13,6 +13,8 @@ export const TIMEOUTS = {
   survey: 1,
 
   // Replicas.
+  /** A start that replaces a kind waits this long for a majority of the hosts to confirm the list. It may need an election. */
+  listAtStart: 5,
   /** Long enough for a leader to repeat its notice of the removal, and for a new leader to resume a move that adds this host. */
   closeWhenSilent: 10,
   /** A replica that was told of its removal expects no further message, and a full host needs its space. */

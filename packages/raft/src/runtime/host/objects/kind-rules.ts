@@ -1,0 +1,63 @@
+/**
+ * Decides whether a host may start with its option `objects`. Objects are stored under the name of their kind, so a renamed kind would
+ * acknowledge commands on new, empty objects. A rename looks like one kind dropped and another added:
+ *
+ * 1. A start is refused if, compared with the previous start, it both drops a kind that has objects and adds another. Either change alone
+ *    is accepted, because a deploy adds a kind, and its rollback drops it.
+ * 2. A return to the kinds of an earlier start is a rollback, and is accepted.
+ * 3. An added kind cannot be the new name of a dropped one if it has an older object. A host that has got a rename past these rules can
+ *    therefore undo it.
+ * 4. Without a previous start, everything is accepted. The objects alone prove nothing: a rollback leaves objects without a kind, and any
+ *    kind can be without objects.
+ */
+import type { RaftError } from "../../api/errors.js";
+import { invalid, shown } from "../../api/given-options.js";
+import type { GroupRecord } from "../list/group-record.js";
+
+/** The kinds of a host's accepted starts, latest first, and without repetitions. */
+export type KindHistory = readonly ReadonlySet<string>[];
+
+type StoredObject = Pick<GroupRecord, "group" | "kind" | "name">;
+
+/** A rollback to an even earlier set of kinds counts as a new deploy. */
+const MAX_HISTORY = 8;
+
+export interface Replacement {
+  readonly dropped: readonly string[];
+  readonly added: readonly string[];
+}
+
+/** Returns null if the start is accepted whatever objects exist. */
+export function replacementIn(history: KindHistory, kinds: ReadonlySet<string>): Replacement | null {
+  const [previous] = history;
+  if (previous === undefined || history.some((earlier) => isSame(earlier, kinds))) return null;
+  const [dropped, added] = [[...previous].filter((kind) => !kinds.has(kind)), [...kinds].filter((kind) => !previous.has(kind))];
+  return dropped.length > 0 && added.length > 0 ? { dropped, added } : null;
+}
+
+export function refusalOf({ dropped, added }: Replacement, objects: Iterable<StoredObject>): RaftError | null {
+  const oldest = new Map<string | undefined, StoredObject>();
+  // A group's number is the log index of its creation.
+  const createdAt = (kind: string | undefined): number => oldest.get(kind)?.group ?? Number.POSITIVE_INFINITY;
+  for (const object of objects) if (object.group < createdAt(object.kind)) oldest.set(object.kind, object);
+  const lost = dropped.filter((kind) => added.some((other) => createdAt(kind) < createdAt(other)));
+  const [first] = lost;
+  if (first === undefined) return null;
+  return invalid(
+    `objects drops ${kindsText(lost)} and adds ${kindsText(added)}, but objects such as ${shown(oldest.get(first)?.name)} still exist. Objects are stored under the name of their kind, so a renamed kind would start empty. If this is a rename, keep ${shown(first)} as the key in objects. To replace a kind, deploy with both kinds, remove the old kind's objects with its methods list and remove, and then drop it`,
+    { option: "objects" },
+  );
+}
+
+/** The history after an accepted start. */
+export function withStart(history: KindHistory, kinds: ReadonlySet<string>): KindHistory {
+  return [kinds, ...history.filter((earlier) => !isSame(earlier, kinds))].slice(0, MAX_HISTORY);
+}
+
+function isSame(one: ReadonlySet<string>, other: ReadonlySet<string>): boolean {
+  return one.size === other.size && [...one].every((kind) => other.has(kind));
+}
+
+function kindsText(kinds: readonly string[]): string {
+  return `the ${kinds.length === 1 ? "kind" : "kinds"} ${kinds.map(shown).join(", ")}`;
+}

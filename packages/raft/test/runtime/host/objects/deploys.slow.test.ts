@@ -1,0 +1,131 @@
+/** Objects during a deploy, one scenario each. test/sim/groups/random-deploys.slow.test.ts combines them at random. */
+import { describe, expect, test } from "vitest";
+import { CommandError, defineMachine } from "../../../../src/index.js";
+import type { ObjectKinds } from "../../../../src/runtime/api/object-kinds.js";
+import { createTestHosts } from "../../../../src/testing.js";
+import { ObjectHosts, org, user } from "./object-hosts.js";
+
+describe("a first command through a canary", () => {
+  const commands = { add: (state: { count: number }) => ++state.count };
+  const first = defineMachine({ version: 1, initial: { count: 0 }, commands });
+  const second = defineMachine({
+    version: 2,
+    initial: { count: 200 },
+    migrations: { 2: (state) => void Object.assign(state, { count: state.count + 100 }) },
+    commands: { ...commands, double: (state) => (state.count *= 2) },
+  });
+  const names = Array.from("uvwxyz");
+
+  test.each(["add", "double"] as const)("creates an object that the other hosts serve: %s", async (command) => {
+    await using cluster = await createTestHosts({ objects: { order: first } }, { seed: 1 });
+    const { order } = (await cluster.restart("a", { objects: { order: second } })).objects;
+    await cluster.settle();
+    for (const name of names)
+      if (command === "add") expect(await order(name).add()).toBe(1);
+      else await expect(order(name).double()).rejects.toThrow(CommandError);
+    cluster.crash("a");
+    await cluster.settle();
+    for (const name of names) expect(await cluster.host("b").objects.order(name).add()).toBe(command === "add" ? 2 : 1);
+  });
+});
+
+describe("a start with other kinds", () => {
+  const RENAMED = {
+    code: "invalidArgument",
+    message: expect.stringMatching(/drops the kind "user" and adds the kind "person", .*"user\/ada".* keep "user" as the key/),
+  };
+
+  /** The object user/ada exists. `deploy` returns the error of the start, or null. */
+  async function start(names: string, options = {}) {
+    const release: { objects: ObjectKinds | undefined } = { objects: { org, user } };
+    const world = new ObjectHosts(names, { options, each: () => release });
+    await world.settled(world.on("a").objects.user("ada").deliver("one"));
+    function deploy(name: string, objects: ObjectKinds | undefined): Error | null {
+      release.objects = objects;
+      const at = world.at(name);
+      if (at.opened) world.close(name);
+      else if (at.clock.isAlive) world.kill(name);
+      world.start(name);
+      world.until(`${name} has decided`, () => at.opened || at.refusal !== null);
+      return at.refusal;
+    }
+    const objectsOn = (name: string, kind: string) =>
+      Reflect.get(world.on(name).objects, kind) as ReturnType<typeof world.on>["objects"]["user"];
+    return { world, deploy, objectsOn };
+  }
+
+  test("is refused if it renames a kind, however often it is repeated, and loses nothing", async () => {
+    const { world, deploy } = await start("a");
+    for (let count = 0; count < 3; count += 1) expect(deploy("a", { org, person: user })).toMatchObject(RENAMED);
+    expect(deploy("a", { org, user })).toBeNull();
+    expect(await world.settled(world.on("a").objects.user("ada").inbox())).toEqual(["one"]);
+  });
+
+  test.each(["running", "down"])("is refused on a host without a replica, while the others are %s", async (others) => {
+    const { world, deploy } = await start("abcd", { placement: { replicas: 3 } });
+    const voters = (await world.settled(world.on("a").locate("user/ada")))?.voters ?? [];
+    const outsider = Array.from("abcd").find((name) => !voters.includes(name)) as string;
+    // The next write makes the commit index of the creation durable.
+    await world.settled(world.on("a").objects.org("acme").open("t"));
+    world.run(2000);
+    if (others === "down") for (const name of voters) world.kill(name);
+    expect(deploy(outsider, { org, person: user })).toMatchObject(RENAMED);
+  });
+
+  test("is judged by the creations and removals that the host has missed", async () => {
+    const { world, deploy } = await start("abc");
+    world.close("c");
+    await world.settled(world.on("a").objects.user.remove("ada", { timeoutMs: 20_000 }));
+    await world.settled(world.on("a").objects.org("acme").open("t"));
+    expect(deploy("c", { team: org, user })?.message).toContain('"org/acme"');
+    expect(deploy("c", { org, person: user })).toBeNull();
+  });
+
+  test("may add a kind, roll that back, and then add another", async () => {
+    const { world, deploy, objectsOn } = await start("a");
+    expect(deploy("a", { org, user, team: user })).toBeNull();
+    await world.settled(objectsOn("a", "team")("red").deliver("one"));
+    expect(deploy("a", { org, user })).toBeNull();
+    expect(deploy("a", { org, user, project: user })).toBeNull();
+    expect(deploy("a", { org, team: user, person: user })).toMatchObject({ code: "invalidArgument" });
+  });
+
+  test("may replace a kind without objects, and roll that back", async () => {
+    const { world, deploy, objectsOn } = await start("a");
+    expect(deploy("a", { team: user, user })).toBeNull();
+    await world.settled(objectsOn("a", "team")("red").deliver("one"));
+    expect(deploy("a", { squad: user, user })?.message).toContain('"team/red"');
+    expect(deploy("a", { org, user })).toBeNull();
+  });
+
+  test("succeeds after the remedy in the error", async () => {
+    const { world, deploy } = await start("a");
+    expect(deploy("a", { org, person: user })).toMatchObject(RENAMED);
+    expect(deploy("a", { org, user, person: user })).toBeNull();
+    await world.settled(world.on("a").objects.user.remove("ada"));
+    expect(deploy("a", { org, person: user })).toBeNull();
+  });
+
+  // A host without kinds leaves the file alone, as release 0.14.0 does.
+  test.each(["damaged", "outdated"])("is accepted if the record is %s, and the next one is checked", async (state) => {
+    const { world, deploy } = await start("a");
+    if (state === "outdated") expect(deploy("a", undefined)).toBeNull();
+    else world.at("a").virtualDisk.damage("kinds", (bytes) => void bytes.fill(0xff, 14));
+    expect(deploy("a", { org, project: user })).toBeNull();
+    await world.settled(world.on("a").objects.org("acme").open("t"));
+    expect(deploy("a", { team: org, project: user })?.message).toContain('"org/acme"');
+  });
+
+  test("on a new test host acknowledges nothing, can be undone, and does not make the others accept it", async () => {
+    await using cluster = await createTestHosts({ objects: { user } }, { seed: 1 });
+    await cluster.host("a").objects.user("ada").deliver("one");
+    const { person } = (await cluster.add({ objects: { person: user } })).objects;
+    await expect(person("ada").deliver("two")).rejects.toMatchObject({ code: "timeout", outcome: "not-executed" });
+    expect(await person.list()).toEqual(["ada"]);
+    await expect(cluster.restart("a", { objects: { person: user } })).rejects.toMatchObject(RENAMED);
+    for (const id of "ad") {
+      const host = await cluster.restart(id, { objects: { user } });
+      expect(await host.objects.user("ada").inbox()).toEqual(["one"]);
+    }
+  });
+});
