@@ -255,6 +255,22 @@ pipeline.stage([], command.steps);`,
       replace: '!expectsSuccessor ? "migrate"',
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/machine/succession.ts", "sim/groups/random-deploys", [
+    {
+      id: "OB20",
+      title: "a canary starts a group at a version that its peers lack",
+      find: "executor.startVersion === 1 ? null",
+      replace: "executor.startVersion !== 0 ? null",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/objects/kind-guard.ts", "runtime/host/objects/deploys", [
+    {
+      id: "OB21",
+      title: "a host without a replica of a kind accepts its rename",
+      find: "yield* list.groups;",
+      replace: "yield* [...list.groups].slice(0, 0);",
+    },
+  ]),
   ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/plain-data", [
     {
       id: "OM14",
