@@ -269,3 +269,28 @@ test("a group records its key paths only once its host has seen every host speak
   await fleet.pass(3000);
   expect([await isRecordedIn("early"), await isRecordedIn("late")]).toEqual([true, true]);
 });
+
+test.each([
+  ["the same version", release(2, { ...LIMITED, extra: 0 }, { 2: addLimit })],
+  ["an older version", forgetful],
+])("a new group is started by a fit voter, although an unfit host has %s", async (_title, unfit) => {
+  const isOlder = unfit === forgetful;
+  const releases = new Map(Array.from("abc", (host) => [host, isOlder ? first : second]));
+  const fleet = new Fleet("abc", 1, { each: (host) => ({ stateMachine: releases.get(host) as never }) });
+  const clientOn = (host: string, group: string) => second.client(fleet.api(host).group(group) as RaftNode<ReturnType<Release>>);
+  async function deploy(host: string, next: Release): Promise<void> {
+    releases.set(host, next);
+    fleet.close(host);
+    fleet.start(host);
+    await fleet.pass(3000);
+  }
+  await fleet.settled(clientOn("b", "g0").run());
+  await fleet.pass(3000);
+  await deploy("a", unfit);
+  // The hold keeps g0 at version 1, for which host a is unfit. Without `heldInitial`, new groups start at version 2.
+  if (isOlder) for (const host of "bc") await deploy(host, release(2, LIMITED, { 2: addLimit }, { holdAtVersion: 1 }));
+  for (const name of ["n0", "n1", "n2", "n3", "n4", "n5"]) {
+    await fleet.settled(fleet.api("b").createGroup(name));
+    expect(await fleet.settled(clientOn("b", name).run())).toBe(2);
+  }
+});

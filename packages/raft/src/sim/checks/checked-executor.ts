@@ -36,6 +36,7 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
   const run = <T>(body: () => T): T => within(owner.surroundings, body);
   return {
     code: inner.code,
+    oldestVersion: inner.oldestVersion ?? 1,
     get refusal() {
       return inner.refusal;
     },

@@ -319,6 +319,18 @@ describe("a group that is created during a deploy", () => {
     expect(seen.warnings).toEqual([]);
   });
 
+  test.each([
+    ["ab", 201],
+    ["a", 1],
+  ])("serves on a majority if the release on %s lacks the step from the old version", async (hosts, count) => {
+    const { fleet, deploy, add, release } = start("abc", 0);
+    Object.assign(release, { priority: 5 });
+    deploy(hosts, { ...second, migrations: {} });
+    fleet.create("a", "g0");
+    fleet.run(2000);
+    expect(await add("b")).toBe(count);
+  });
+
   test("waits for an old voter that is slow to open it", async () => {
     const { fleet, deploy, add } = start("abc", 0);
     deploy("ab", second);

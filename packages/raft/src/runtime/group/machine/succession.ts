@@ -13,6 +13,9 @@
  *    at a lower version, so these transfers end too.
  * 2. It waits up to an election timeout for the running voters to announce their versions, but not for a host that is down.
  * 3. It starts the group itself only if a quorum has that version. Every majority then includes a voter that can serve.
+ * 4. It skips a voter that might start at a version for which the leader's release lacks a step, unless such voters are a quorum. The
+ *    leader is then a canary that must not block the group, and becomes unfit.
+ * 5. An unfit voter announces that it is closing, and counts for nothing. An unfit leader transfers to any other voter.
  */
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
@@ -94,17 +97,17 @@ export class Succession {
 
   /** Call it between batches, when the whole log is applied. `since` is when this member was elected. */
   review(executor: Executor, hasFailed: boolean, since: Micros): void {
-    // No code is older than version 1, and a leader that cannot store the initial state must tell the callers.
-    const start = hasFailed || executor.startVersion === 1 ? null : executor.startVersion;
-    const pending = start ?? pendingMigration(executor);
     const isOutdated = executor.refusal !== null;
+    // No code is older than version 1, and a leader that cannot store the initial state must tell the callers.
+    const start = isOutdated || hasFailed || executor.startVersion === 1 ? null : executor.startVersion;
+    const pending = start ?? pendingMigration(executor);
     if (!isOutdated && (pending === null || (pending === this.#granted && !hasFailed))) return this.#endReview(pending);
     const now = this.#parts.group.clock.now();
     this.#countFailure();
     const announcementsEnd = since + this.#electionMicros;
     const isEarly = now < announcementsEnd;
     const { successors, hasUnknown, isQuorumAhead } =
-      start === null ? this.#surveyForState(executor, now) : this.#surveyForStart(start, now);
+      start === null ? this.#surveyForState(executor, now) : this.#surveyForStart(start, executor.oldestVersion ?? 1, now);
     const decision = decideSuccession({
       canMigrate: !isOutdated && !hasFailed,
       hasSuccessor: successors.length > 0,
@@ -143,11 +146,15 @@ export class Succession {
     };
   }
 
-  /** The successors are the running voters that could not serve a state of version `start`. */
-  #surveyForStart(start: number, now: Micros): Survey {
+  /** The successors are the running voters that could not serve a state of version `start`. This code needs version `oldest` or later. */
+  #surveyForStart(start: number, oldest: number, now: Micros): Survey {
     const { hostProcess } = this.#parts.group;
+    // A held release starts at the version that it allows, if it has `heldInitial`.
+    const isTooOld = ({ version, allowed }: CodeVersion): boolean => version < start && allowed < oldest;
+    const isCanary = this.#hasQuorum(isTooOld);
+    const qualifies = (code: CodeVersion): boolean => code.version < start && (isCanary || !isTooOld(code));
     return {
-      ...this.#findSuccessors(now, (code, id) => !hostProcess.isDown(id) && (code === null || code.version < start)),
+      ...this.#findSuccessors(now, (code, id) => !hostProcess.isDown(id) && (code === null || qualifies(code))),
       isQuorumAhead: this.#hasQuorum(({ version }) => version >= start),
     };
   }
