@@ -1,4 +1,5 @@
 /** Builds a typed state machine from an initial state and a set of functions. */
+
 import { conflictingOptions, invalid, shown } from "../../runtime/api/given-options.js";
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { MAX_QUERY_BYTES, NAMED_CALLS } from "../../runtime/api/named-calls.js";
@@ -8,7 +9,7 @@ import { KIND, type KindHooks } from "../../runtime/api/object-kinds.js";
 import { readOption, withMethods } from "../../runtime/api/option-rules.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
-import { bytesOf, type Command, sendCall } from "../../runtime/api/typed-call.js";
+import { bytesOf, type Command, hasPeerWithout, sendCall } from "../../runtime/api/typed-call.js";
 import { rejecting } from "../../runtime/facade/promised.js";
 import { routedQueryOf } from "../../runtime/facade/route.js";
 import { notExecuted } from "../../runtime/group/outcomes.js";
@@ -20,6 +21,7 @@ import { decodeRejection, decodeResult, isSuccess, MAX_NAME_BYTES, splitKey, wit
 import { localized } from "../values/realms.js";
 import { roundTrip } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
+import { beforeUpgrade } from "../values/temporal.js";
 import { prepareCall } from "../values/typed-call.js";
 import { InvalidValue, kindOf } from "../values/values.js";
 import { type Handler, VersionedDefinition } from "../versioned/definition.js";
@@ -80,12 +82,12 @@ export function defineMachine<
   const queries = checkQueries(options.queries, commands);
   const table = new QueryTable({ commands, queries }, codec, timeLimit);
 
-  const encode = (name: string, args: unknown[]): Uint8Array =>
-    bytesOf(checkCall(codec, name, args, queries.has(name) ? MAX_QUERY_BYTES : MAX_COMMAND_BYTES)).slice();
+  const encode = (name: string, args: unknown[], target?: Target): Uint8Array =>
+    bytesOf(checkCall(codec, name, args, queries.has(name) ? MAX_QUERY_BYTES : MAX_COMMAND_BYTES, target)).slice();
   const methodOf: MethodOf =
     (target, name, callOptions, key) =>
     async (...args) => {
-      const command = checkCall(codec, name, args, MAX_COMMAND_BYTES);
+      const command = checkCall(codec, name, args, MAX_COMMAND_BYTES, target);
       if (key !== undefined)
         return decodeResult(
           codec,
@@ -155,9 +157,18 @@ function checkNode(node: unknown, method: string, remedy: string): void {
   readOption("the node", NODE, node);
 }
 
-function checkCall(codec: MachineCodec, name: string, args: unknown[], maxBytes: number): Command {
+type Target = Parameters<MethodOf>[0];
+
+/**
+ * Temporal values are refused here only if `target` is connected to a peer that cannot decode them. A caller cannot always know its
+ * group's entry format, so the leader decides the rest. A leader of release 0.14.0 fails such a command without running it.
+ */
+function checkCall(codec: MachineCodec, name: string, args: unknown[], maxBytes: number, target?: Target): Command {
   try {
-    return prepareCall(codec, name, args, new SizeMeter(codec, maxBytes));
+    const meter = new SizeMeter(codec, maxBytes);
+    const command = prepareCall(codec, name, args, meter);
+    if (!meter.hasTemporal || target === undefined || !hasPeerWithout(target, "entryFormat4")) return command;
+    return beforeUpgrade(prepareCall.bind(null, codec, name, args, new SizeMeter(codec, maxBytes)));
   } catch (error) {
     if (!(error instanceof TooLarge || error instanceof TooLargeForHeap))
       throw error instanceof InvalidValue ? invalid(`${name}: ${error.message}`) : error;

@@ -57,7 +57,7 @@ export interface MachineOptions<
   readonly queries?: Queries & (MachineCommands<State> | object) & QueryThis<Queries> & ThisType<{ readonly name: string }>;
   /**
    * Encodes arguments, results and snapshots. The default supports the values of JSON, and also undefined, NaN, Infinity, -0,
-   * bigint, Date, Map, Set, Uint8Array and Buffer.
+   * bigint, Date, every Temporal type, Map, Set, Uint8Array and Buffer.
    */
   readonly codec?: MachineCodec;
   /**

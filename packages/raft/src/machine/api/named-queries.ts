@@ -18,7 +18,8 @@ import { failing, hasCode, type MachineQuery, readMachine, stoppable, type Watch
 /** The key under which a test machine has the node that its calls go through. */
 export const NODE: unique symbol = Symbol.for("quorate.node");
 
-type Encode = (name: string, args: unknown[]) => Uint8Array;
+/** `target` is present if the message may be sent to a peer. */
+type Encode = (name: string, args: unknown[], target?: WatchedNode) => Uint8Array;
 /** Returns the function that calls a command through a node, a session or a route. */
 export type MethodOf = (
   target: Pick<WatchedNode, "propose">,
@@ -34,6 +35,9 @@ export function callsByName(
   encode: Encode,
   methodOf: MethodOf,
 ) {
+  const encodeQuery = (target: WatchedNode, name: string, args: unknown[]): Uint8Array =>
+    encode(name, args, routedQueryOf(target) === undefined ? undefined : target);
+
   function at(given: unknown, atOptions?: MachineCallOptions): object {
     const target = targetOf("at", given);
     const { key, ...options } = routeOptionsOf("at", atOptions);
@@ -46,7 +50,9 @@ export function callsByName(
     };
     for (const name of commands.keys()) define(name, methodOf(target, name, options, key));
     for (const name of queries.keys())
-      define(name, async (...args) => decodeQueryResult(codec, await callQuery(target, calls, encode(name, args), readOptions)));
+      define(name, async (...args) =>
+        decodeQueryResult(codec, await callQuery(target, calls, encodeQuery(target, name, args), readOptions)),
+      );
     return methods;
   }
 
@@ -55,7 +61,8 @@ export function callsByName(
       const { args = [], ...options } = optionsOf("watchQuery", watchOptions);
       if (!queries.has(name))
         throw invalid(`there is no query ${shown(name)}: the queries are ${[...queries.keys()].join(", ") || "none"}`);
-      const [target, message] = [targetOf("watchQuery", given), encode(name, args as unknown[])];
+      const target = targetOf("watchQuery", given);
+      const message = encodeQuery(target, name, args as unknown[]);
       return stoppable(options, (own) => decoded(codec, watchTarget(target, calls, message, own)));
     } catch (error) {
       return failing(error);

@@ -1,10 +1,11 @@
 /** Runs a definition's named queries on the member that serves them. Their messages and results have the format of commands. */
+
 import { createHash } from "node:crypto";
 import { detached } from "../../platform/process/async-context.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { MAX_QUERY_BYTES, type MachineInspection, type NamedCalls } from "../../runtime/api/named-calls.js";
 import type { Stopwatch, TimeLimit } from "../../runtime/api/time-limit.js";
-import type { Command } from "../../runtime/api/typed-call.js";
+import type { Command, PeerVersions } from "../../runtime/api/typed-call.js";
 import { storedBehind } from "../drafts/plain-copy.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { describeThrown, Rejection } from "../values/errors.js";
@@ -19,6 +20,7 @@ import {
 } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
+import { UNTIL_UPGRADED, withTemporalGate } from "../values/temporal.js";
 import { type Handler, requireName } from "../versioned/definition.js";
 import type { VersionedMachine } from "../versioned/machine.js";
 import type { Finish } from "../versioned/query.js";
@@ -59,10 +61,13 @@ export class QueryTable implements NamedCalls {
     return { ...this.#timeLimit, name: () => splitCommand(message)?.name ?? "" };
   }
 
-  query(machine: object, message: Uint8Array, stopwatch?: Stopwatch): Uint8Array {
+  query(machine: object, message: Uint8Array, stopwatch?: Stopwatch, peers?: PeerVersions): Uint8Array {
     const { name = "", args = message } = splitCommand(message) ?? {};
     try {
-      const result = this.#run(machine as VersionedMachine<object>, name, args, stopwatch);
+      const result = withTemporalGate(
+        () => (peers?.hasPeerWithout("entryFormat4") === true ? UNTIL_UPGRADED : null),
+        () => this.#run(machine as VersionedMachine<object>, name, args, stopwatch),
+      );
       return result.length <= MAX_QUERY_BYTES ? result : tooLarge(name);
     } catch (error) {
       if (error instanceof TooLarge) return tooLarge(name);

@@ -16,7 +16,7 @@ interface Copyable {
 /**
  * Returns a deep copy of a part of a machine's state, made of ordinary objects, arrays, maps and sets. Unlike the state, the copy
  * can be kept after the command or query has returned, and changing it does not change the state. Instances of other classes than
- * Date and Uint8Array may be shared with the original.
+ * Date, Uint8Array and those of Temporal may be shared with the original.
  *
  * ```ts
  * state.history.push(plainCopy(state.current));

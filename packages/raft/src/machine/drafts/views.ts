@@ -2,6 +2,7 @@
 
 import { shown } from "../../runtime/api/given-options.js";
 import { siteOfCaller } from "../values/caller.js";
+import { temporalTypeOf } from "../values/temporal.js";
 import { ABSENT, arrayIndex, InvalidValue, isObject, type Kind, kindOf } from "../values/values.js";
 import { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS } from "./array-methods.js";
@@ -176,7 +177,7 @@ function unsupported({ path, kind }: Draft, operation: string): Error {
 /** Listing the keys of an object asks for their descriptors, and must neither copy large values nor run the codec. */
 function isCostlyToRead(value: unknown): boolean {
   if (!isObject(value) || kindOf(value) !== null || value instanceof Date) return false;
-  return !(value instanceof Uint8Array) || value.length > MAX_LISTED_BYTES;
+  return value instanceof Uint8Array ? value.length > MAX_LISTED_BYTES : temporalTypeOf(value) === null;
 }
 
 class ArrayHandler extends ObjectHandler {

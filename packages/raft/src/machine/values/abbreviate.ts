@@ -1,6 +1,8 @@
 /** Copies as much of a value as fits into a limit, for tools that display it. Every omission is marked with an ellipsis. */
+
 import { inspect } from "node:util";
 import { toJson } from "./codec.js";
+import { describeTemporal } from "./temporal.js";
 import { type Kind, kindOf } from "./values.js";
 
 interface Level {
@@ -63,8 +65,9 @@ class Copier {
       return value;
     }
     const kind = kindOf(value);
-    // Only a custom codec can store such a value.
-    return kind === null ? this.#text(inspect(value, { breakLength: ALL })) : this.#container(value, kind, depth);
+    if (kind !== null) return this.#container(value, kind, depth);
+    // A Temporal value becomes text too, because the tool that displays it may be unable to decode one.
+    return this.#text(describeTemporal(value) ?? inspect(value, { breakLength: ALL }));
   }
 
   #text(text: string): string {

@@ -6,7 +6,9 @@
  * its position in the table, so a key that many commands use is stored once. JSON also preserves lone surrogates, and no string that it
  * decodes keeps the whole entry alive.
  */
+
 import { DecodeError } from "../../core/bytes.js";
+import { isTemporalType, temporalFrom, temporalText, temporalTypeOf } from "./temporal.js";
 import { decodeText } from "./text.js";
 import { isObject, isOwnInLoop, MAX_DEPTH, setOwn } from "./values.js";
 
@@ -26,6 +28,8 @@ const SET = 12;
 const DATE = 13;
 const BYTES = 14;
 const BUFFER = 15;
+/** Needs entry format 4. */
+const TEMPORAL = 16;
 
 const LENGTH_BYTES = 4;
 const FIRST_CAPACITY = 128 * 1024;
@@ -146,9 +150,12 @@ export class BinaryWriter {
       for (const member of value) this.value(member);
     } else if (value instanceof Date) {
       this.#float(DATE, value.getTime());
-    } else {
+    } else if (value instanceof Uint8Array) {
       this.byte(Buffer.isBuffer(value) ? BUFFER : BYTES);
-      this.blob(value as Uint8Array);
+      this.blob(value);
+    } else {
+      this.#tagged(TEMPORAL, this.#idOf(temporalTypeOf(value) as string));
+      this.string(temporalText(value));
     }
   }
 
@@ -297,8 +304,20 @@ export class BinaryReader {
         if (!/^-?\d+$/.test(digits)) throw new DecodeError("has a bigint that is not a number");
         return BigInt(digits);
       }
+      case TEMPORAL:
+        return this.#temporal();
       default:
         throw new DecodeError(`has a value of the unknown type ${tag}`);
+    }
+  }
+
+  #temporal(): object {
+    const [type, text] = [this.string(), this.string()];
+    if (!isTemporalType(type)) throw new DecodeError("has a Temporal value of an unknown type");
+    try {
+      return temporalFrom(type, text);
+    } catch (error) {
+      throw error instanceof RangeError ? new DecodeError(`has a value that is unreadable, because ${error.message}`) : error;
     }
   }
 

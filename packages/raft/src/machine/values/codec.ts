@@ -1,4 +1,5 @@
 /** How a defined machine turns arguments, results and its state into bytes. */
+import { isTemporalType, temporalFrom, temporalText, temporalTypeOf } from "./temporal.js";
 import { decodeText } from "./text.js";
 import { isOwnInLoop, kindOf } from "./values.js";
 
@@ -13,7 +14,7 @@ export interface MachineCodec {
 
 /**
  * JSON, in which a value that JSON lacks is written as `{ "$": type, "v": contents }`. Logs and snapshots store this format, so it
- * must not change.
+ * must not change. The types of Temporal values need entry format 4 (temporal.ts).
  */
 export const defaultCodec: MachineCodec = {
   // For short texts, Buffer.from is several times faster than TextEncoder, because it allocates from a pool.
@@ -48,7 +49,10 @@ export function toJson(value: unknown): unknown {
   if (value instanceof Date) return tagged("Date", toJson(value.getTime()));
   if (value instanceof Uint8Array)
     return tagged(Buffer.isBuffer(value) ? "Buffer" : "Uint8Array", Buffer.from(value).toString("base64"));
-  if (kind === null) return value;
+  if (kind === null) {
+    const type = temporalTypeOf(value);
+    return type === null ? value : tagged(type, temporalText(value));
+  }
   if (Object.getPrototypeOf(value) === null) return tagged("dictionary", toJson(Object.entries(value)));
   if (Object.hasOwn(value, "$")) return tagged("object", toJson(Object.entries(value)));
   // Spreading makes even `__proto__` an own property, so the assignments below cannot change the prototype.
@@ -95,6 +99,7 @@ export function fromContents(type: string, contents: unknown): unknown {
     case "dictionary":
       return Object.setPrototypeOf(Object.fromEntries(contents as [string, unknown][]), null);
     default:
+      if (isTemporalType(type)) return temporalFrom(type, contents as string);
       throw new Error(`the data contains a value of the unknown type "${type}"`);
   }
 }

@@ -4,11 +4,15 @@
  * It never refuses a value itself. Whatever is unusual is copied as `copyTree` does, and left to the round trip, so classic commands
  * have the same outcomes and error messages as in every release.
  */
+
 import { types } from "node:util";
+import { copyTemporal, temporalRefusal, temporalTypeOf } from "./temporal.js";
 import { copyTree, hasOnlyElements, isObject, keysOf, kindOf, MAX_DEPTH, type Meter, setOwn, withLength } from "./values.js";
 
 /** Beyond this many values, characters and bytes, the encoding might exceed the maximum length of a string. */
 const MAX_SIZE = 2 ** 23;
+/** What a Temporal value counts toward that. */
+const TEMPORAL_SIZE = 8;
 /** The codec reads these properties of bytes, so bytes that override one are unusual. */
 const BYTE_PROPERTIES = ["valueOf", "length", "buffer", "byteOffset", "byteLength"];
 
@@ -95,6 +99,11 @@ export class Copier {
   #copyLeaf(leaf: object, prototype: object): object | null {
     if (!isUsualLeaf(leaf)) return null;
     if (leaf instanceof Date) return new Date(leaf.getTime());
+    if (!(leaf instanceof Uint8Array)) {
+      this.#size += TEMPORAL_SIZE;
+      this.#meter?.addInside?.(leaf);
+      return copyTemporal(leaf);
+    }
     this.#size += leaf.length;
     const copy = new Uint8Array(leaf);
     return prototype === Buffer.prototype ? Buffer.from(copy.buffer) : copy;
@@ -102,10 +111,11 @@ export class Copier {
 }
 
 /** Whether the default codec is known to preserve a value that is not a container. */
-export function isUsualLeaf(leaf: object): leaf is Date | Uint8Array {
+export function isUsualLeaf(leaf: object): boolean {
   const prototype = Reflect.getPrototypeOf(leaf);
   if (prototype === Date.prototype) return types.isDate(leaf) && !Object.hasOwn(leaf, "getTime");
-  if (prototype !== Uint8Array.prototype && prototype !== Buffer.prototype) return false;
+  if (prototype !== Uint8Array.prototype && prototype !== Buffer.prototype)
+    return temporalTypeOf(leaf) !== null && temporalRefusal() === null;
   // Bytes whose buffer was detached look empty.
   return types.isUint8Array(leaf) && !BYTE_PROPERTIES.some((name) => Object.hasOwn(leaf, name)) && leaf.length > 0;
 }

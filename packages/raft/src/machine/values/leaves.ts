@@ -1,7 +1,12 @@
-/** Copies and compares the values of a state that are not containers. Only dates and bytes can be handled without the codec. */
+/**
+ * Copies and compares the values of a state that are not containers. Only dates, which include Temporal values, and bytes can be
+ * handled without the codec.
+ */
+
 import type { MachineCodec } from "./codec.js";
 import { writableLeaf } from "./read-only.js";
 import { decode } from "./round-trip.js";
+import { copyTemporal, temporalText, temporalTypeOf } from "./temporal.js";
 import { isObject } from "./values.js";
 
 /** Returns any other leaf unchanged. */
@@ -9,7 +14,9 @@ export function copyDateOrBytes(leaf: object): object {
   const prototype = Reflect.getPrototypeOf(leaf);
   if (prototype === Date.prototype) return new Date((leaf as Date).getTime());
   if (prototype === Buffer.prototype) return Buffer.from(new Uint8Array(leaf as Buffer).buffer);
-  return prototype === Uint8Array.prototype ? new Uint8Array(leaf as Uint8Array) : writableLeaf(leaf);
+  if (prototype === Uint8Array.prototype) return new Uint8Array(leaf as Uint8Array);
+  const date = writableLeaf(leaf);
+  return date === leaf ? copyTemporal(leaf) : date;
 }
 
 export function copyLeaf(codec: MachineCodec, leaf: object): unknown {
@@ -17,17 +24,18 @@ export function copyLeaf(codec: MachineCodec, leaf: object): unknown {
   return copy === leaf ? (decode(codec, codec.encode([leaf])) as [unknown])[0] : copy;
 }
 
-/** Detects a Date or bytes that a command has only read. Other leaves cannot be compared, because they may have private fields. */
+/** Detects a date or bytes that a command has only read. Other leaves cannot be compared, because they may have private fields. */
 export function isSameLeaf(value: unknown, original: unknown): boolean {
   if (!isObject(value) || !isObject(original)) return false;
   const prototype = Reflect.getPrototypeOf(value);
   if (prototype !== Reflect.getPrototypeOf(writableLeaf(original))) return false;
   if (prototype === Date.prototype) return Object.is((value as Date).getTime(), (original as Date).getTime());
-  const isBytes = prototype === Uint8Array.prototype || prototype === Buffer.prototype;
-  return isBytes && Buffer.compare(value as Uint8Array, original as Uint8Array) === 0;
+  if (prototype === Uint8Array.prototype || prototype === Buffer.prototype)
+    return Buffer.compare(value as Uint8Array, original as Uint8Array) === 0;
+  return prototype !== Object.prototype && temporalTypeOf(value) !== null && temporalText(value) === temporalText(original);
 }
 
-/** These values are immutable, and their text says all about them. */
+/** Unlike `temporalTypeOf`, this also accepts the immutable values of a polyfill that is not installed as the global. */
 export function isTemporal(leaf: object): leaf is { toJSON(): string } {
   return Object.prototype.toString.call(leaf).startsWith("[object Temporal.");
 }

@@ -2,6 +2,7 @@
  * Makes a versioned machine's state read-only. A long query can then scan frozen records directly, and a stray `sort()` on
  * `machine.state` throws. Maps, sets and dates cannot be frozen, so only `node.read` gets those of the state itself. Nothing gets its bytes.
  */
+import { temporalTypeOf } from "./temporal.js";
 import { isObject, isOwnInLoop, kindOf } from "./values.js";
 
 /**
@@ -53,7 +54,7 @@ export const mapsOfImmutables = new WeakSet<object>();
 
 /** A value consists only of primitives, plain objects and arrays. */
 export const IMMUTABLE = 0;
-/** It also has dates, maps or sets, whose methods refuse writes. */
+/** It also has Temporal values, or dates, maps or sets, whose methods refuse writes. */
 export const READ_ONLY = 1;
 /** It also has bytes or a custom codec's instances, which cannot be protected. */
 export const WRITABLE = 2;
@@ -67,8 +68,10 @@ export function makeReadOnly(value: unknown, writableKeys?: Set<unknown>): numbe
   const kind = kindOf(value);
   if (kind === null) {
     if (value instanceof Uint8Array) Object.defineProperties(value, BYTE_WRITES);
-    if (Reflect.getPrototypeOf(value) !== Date.prototype) return isReadOnlyDate(value) ? READ_ONLY : WRITABLE;
-    Object.freeze(Object.setPrototypeOf(value, READ_ONLY_DATE));
+    if (Reflect.getPrototypeOf(value) === Date.prototype) Object.setPrototypeOf(value, READ_ONLY_DATE);
+    else if (isReadOnlyDate(value)) return READ_ONLY;
+    else if (value instanceof Uint8Array || temporalTypeOf(value) === null) return WRITABLE;
+    Object.freeze(value);
     return READ_ONLY;
   }
   let weakest = IMMUTABLE;

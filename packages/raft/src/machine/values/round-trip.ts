@@ -3,10 +3,12 @@
  * this check, so a member that restores a snapshot has the same state as the member that wrote it, whatever the codec. Only values
  * that the default codec is known to preserve (copier.ts) skip it.
  */
+
 import { shown } from "../../runtime/api/given-options.js";
 import { defaultCodec, type MachineCodec } from "./codec.js";
 import { Copier, type Inspector, isPrimitive } from "./copier.js";
 import { writeJson } from "./json-writer.js";
+import { temporalRefusal, temporalTypeOf } from "./temporal.js";
 import {
   arrayIndex,
   checkDepth,
@@ -37,7 +39,7 @@ export function roundTrip(codec: MachineCodec, value: unknown, path: string, dep
   const tree = copyTree(value, path, depth, undefined, meter);
   meter?.beforeRoundTrip?.();
   const result = encodeAndDecode(codec, tree, path);
-  const found = difference(tree, result.copy, depth);
+  const found = difference(codec, tree, result.copy, depth);
   if (found !== null) throw new InvalidValue(found(path));
   return result;
 }
@@ -163,9 +165,9 @@ export function isStackOverflow(error: unknown): boolean {
 /** Takes the path of the compared value and returns the error message. Paths are built only if there is a difference. */
 type Difference = (path: string) => string;
 
-const REMEDY = "use plain data, or pass a codec that supports it";
+export const REMEDY = "use plain data, or pass a codec that supports it";
 
-function difference(before: unknown, after: unknown, depth: number): Difference | null {
+function difference(codec: MachineCodec, before: unknown, after: unknown, depth: number): Difference | null {
   const changed: Difference = (path) => `${path} is ${shown(before)}, which the codec would turn into ${shown(after)}: ${REMEDY}`;
   if (!isObject(before) || !isObject(after)) return Object.is(before, after) ? null : changed;
   if (Object.getPrototypeOf(before) !== Object.getPrototypeOf(after)) return changed;
@@ -175,6 +177,7 @@ function difference(before: unknown, after: unknown, depth: number): Difference 
   if (Array.isArray(before) && before.length !== (after as unknown[]).length) return changed;
   if (Array.isArray(before) && Object.keys(before).length < before.length) return hasGaps;
   const kind = kindOf(before);
+  if (kind === null && codec === defaultCodec && temporalTypeOf(before) !== null) return refusedTemporal(before);
   const [members, restored] = [entriesOf(before), entriesOf(after)];
   for (const [index, [key, member]] of members.entries()) {
     if (isObject(key))
@@ -182,11 +185,19 @@ function difference(before: unknown, after: unknown, depth: number): Difference 
     const [restoredKey, restoredMember] = restored[index] ?? [];
     const found =
       index < restored.length && Object.is(key, restoredKey)
-        ? difference(member, restoredMember, depth + 1)
+        ? difference(codec, member, restoredMember, depth + 1)
         : (path: string) => `${path} is ${shown(member)}, which the codec would drop or reorder: ${REMEDY}`;
     if (found !== null) return (path) => found(pathTo(path, kind, key));
   }
   return members.length === restored.length ? null : changed;
+}
+
+/** The default codec preserves every Temporal value, unless the gate is closed. Classic logs depend on the wording. */
+function refusedTemporal(value: object): Difference | null {
+  const remedy = temporalRefusal();
+  if (remedy === null) return null;
+  const text = (value as Temporal.Instant).toJSON();
+  return (path) => `${path} is ${shown(value)}, which the codec would turn into ${shown(text)}: ${remedy}`;
 }
 
 function bytesOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {

@@ -4,9 +4,11 @@
  *
  * It counts no more bytes than the default codec writes. The exact limit is still checked on the encoded bytes.
  */
+
 import { headOf } from "./arrays.js";
 import { defaultCodec, type MachineCodec } from "./codec.js";
 import { checkHeapCost, HeapMeter } from "./heap-meter.js";
+import { temporalTypeOf } from "./temporal.js";
 import { InvalidValue, isObject, type Meter } from "./values.js";
 
 /** A custom codec may be more compact by this factor. */
@@ -17,6 +19,8 @@ const COPIES_IN_ROUND_TRIP = 3;
 export class TooLarge extends InvalidValue {}
 
 export class SizeMeter extends HeapMeter implements Meter {
+  /** Whether the default codec will write a Temporal value. */
+  hasTemporal = false;
   #left: number;
   readonly #limit: number;
   readonly #isDefaultCodec: boolean;
@@ -51,6 +55,11 @@ export class SizeMeter extends HeapMeter implements Meter {
   /** The default codec writes all of a class instance before that is refused. What a custom codec writes is unknown. */
   addInside(leaf: object): void {
     if (!this.#isDefaultCodec || leaf instanceof Date || ArrayBuffer.isView(leaf)) return;
+    const type = temporalTypeOf(leaf);
+    if (type !== null) {
+      this.hasTemporal = true;
+      return this.add(type);
+    }
     const objects = new Set([leaf]);
     for (const object of objects)
       for (const member of Object.values(object) as unknown[]) {

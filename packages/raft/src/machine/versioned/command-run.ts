@@ -2,6 +2,7 @@
  * Runs one command on the leader. It sees the effects of the earlier ones through the pipeline. The applied state is never touched, so
  * nothing uncommitted is visible to reads, snapshots, watchers or handlers.
  */
+
 import type { LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { describeOverrun, NO_LIMIT } from "../../runtime/api/time-limit.js";
@@ -16,9 +17,10 @@ import { NOT_A_COMMAND, RETURNED_PROMISE, Rejection, shortened } from "../values
 import { encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import { SizeMeter, TooLarge } from "../values/size-meter.js";
+import { beforeUpgrade } from "../values/temporal.js";
 import { keepResult } from "../values/typed-call.js";
 import { InvalidValue, isObject, isPromise } from "../values/values.js";
-import type { Applied } from "./applied.js";
+import { type Applied, mayUseFormat4 } from "./applied.js";
 import { decodeRepair, type Handler } from "./definition.js";
 import type { Step } from "./entries.js";
 import { describeFailure } from "./location.js";
@@ -73,6 +75,7 @@ export class CommandRunner {
   readonly #pipeline: Pipeline;
   readonly #context: LeaderContext;
   readonly #hint: () => string;
+  readonly #mayStoreTemporal: boolean;
 
   /** `hint` gives a likely cause of failures, to append to their messages. */
   constructor(applied: Applied, pipeline: Pipeline, context: LeaderContext, hint: () => string) {
@@ -80,6 +83,7 @@ export class CommandRunner {
     this.#pipeline = pipeline;
     this.#context = context;
     this.#hint = hint;
+    this.#mayStoreTemporal = mayUseFormat4(applied, context);
   }
 
   /** `before` are the effects that remain even if the command is rejected. With `logsResult`, a typed call does not keep its result. */
@@ -87,7 +91,12 @@ export class CommandRunner {
     const work = this.#workOf(command, logsResult);
     if ("message" in work) return work;
     this.#pipeline.catchUp();
-    return this.#call(work, before);
+    return this.#mayStoreTemporal ? this.#call(work, before) : this.#callBeforeUpgrade(work, before);
+  }
+
+  /** It is a method of its own, so that `run` allocates no closure. */
+  #callBeforeUpgrade(work: Work, before: readonly Step[]): Ran | Failure {
+    return beforeUpgrade(() => this.#call(work, before));
   }
 
   #workOf(command: Command, logsResult = false): Work | Failure {

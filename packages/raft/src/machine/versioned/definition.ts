@@ -39,6 +39,7 @@ export function decodeRepair(data: Uint8Array): string | null {
 
 /** 100 years. */
 const MAX_DELAY_MS = 3_155_760_000_000;
+const WEEK_MS = 604_800_000;
 
 export class VersionedDefinition {
   readonly versioning: Versioning;
@@ -108,9 +109,12 @@ export class VersionedDefinition {
       get name(): string {
         return requireName(scope("name").objectName);
       },
-      after: (delayMs: unknown, name: string, ...args: unknown[]): number => {
-        if (typeof delayMs !== "number" || !(delayMs <= MAX_DELAY_MS))
-          throw new RangeError(`the delay of a timer is ${shown(delayMs)}: it must be a number of milliseconds, up to 100 years`);
+      after: (delay: unknown, name: string, ...args: unknown[]): number => {
+        const delayMs = typeof delay === "number" ? delay : millisecondsOf(delay);
+        if (!(delayMs <= MAX_DELAY_MS))
+          throw new RangeError(
+            `the delay of a timer is ${shown(isDuration(delay) ? delay.toString() : delay)}: it must be a number of milliseconds or a Temporal.Duration, up to 100 years`,
+          );
         if (!this.commands.has(name)) throw new TypeError(`a timer cannot run ${shown(name)}: there is no such command`);
         // A deadline that has passed gives a negative delay, and such a timer is simply due.
         return scope("after").add("timers", Math.max(0, delayMs), encodeCommand(this.codec, name, args, this.#meter));
@@ -123,6 +127,20 @@ export class VersionedDefinition {
       },
     };
   }
+}
+
+function isDuration(value: unknown): value is Temporal.Duration {
+  return Object.prototype.toString.call(value) === "[object Temporal.Duration]";
+}
+
+/** A day has 24 hours. Returns NaN for anything but a duration. */
+function millisecondsOf(delay: unknown): number {
+  if (!isDuration(delay)) return Number.NaN;
+  if (delay.years !== 0 || delay.months !== 0)
+    throw new RangeError(
+      `the delay of a timer is ${delay.toString()}, but months and years have no fixed length: pass duration.total({ unit: "milliseconds", relativeTo })`,
+    );
+  return delay.weeks * WEEK_MS + delay.with({ weeks: 0 }).total("milliseconds");
 }
 
 /** The value of `this.name`. */

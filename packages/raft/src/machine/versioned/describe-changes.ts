@@ -3,6 +3,8 @@
 import { inspect } from "node:util";
 import { printable } from "../../runtime/printable.js";
 import type { Change } from "../values/change.js";
+import { describeTemporal } from "../values/temporal.js";
+import { copyTree } from "../values/values.js";
 
 type Limits = Readonly<Record<"edits" | "pathLength" | "valueLength" | "depth", number>>;
 
@@ -50,7 +52,7 @@ function accessor(key: unknown, limits: Limits): string {
 }
 
 function literal(value: unknown, { valueLength, depth }: Limits): string {
-  const text = inspect(value, {
+  const text = inspect(copyTree(value, "", 0, inspectable), {
     breakLength: Number.POSITIVE_INFINITY,
     compact: true,
     depth,
@@ -59,6 +61,11 @@ function literal(value: unknown, { valueLength, depth }: Limits): string {
   });
   // `inspect` escapes most control characters, but not those that reorder or break a line.
   return shortened(printable(text), valueLength);
+}
+
+function inspectable(value: object): object | undefined {
+  const text = describeTemporal(value);
+  return text === null ? undefined : { [inspect.custom]: () => text };
 }
 
 export function shortened(text: string, maxLength: number): string {

@@ -4,6 +4,7 @@
  * Due timers join any batch, but start one only after the previous timers' entries are applied. A timer fires only once the
  * entry that set it is applied, and timers with later deadlines wait for it.
  */
+
 import { invariant } from "../../core/invariants.js";
 import { WarningLimiter } from "../../platform/log/warning-limiter.js";
 import { type Batch, type LeaderContext, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
@@ -11,6 +12,7 @@ import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
 import type { Change } from "../values/change.js";
 import { encodeFailure, encodeRefusal } from "../values/messages.js";
+import { beforeUpgrade } from "../values/temporal.js";
 import { InvalidValue } from "../values/values.js";
 import { type Applied, mayUseFormat4 } from "./applied.js";
 import { CommandBatch } from "./command-batch.js";
@@ -55,7 +57,9 @@ export class Leader implements MachineLeader {
   /** The version change that is in progress. */
   #rewrite: Rewrite | null = null;
   /** Set when a version change has failed. The next leader, which may run fixed code, tries again. */
-  #versionFailure: string | null = null;
+  #failure: string | null = null;
+  /** Whether the latest version change has started without entry format 4, and could therefore store no Temporal value. */
+  #isBeforeUpgrade = false;
   #timerFailure: { readonly id: number; readonly message: string } | null = null;
   /** Holds nothing but this log's entries, because one retained entry keeps a whole buffer alive. */
   readonly #arena = new PayloadArena();
@@ -151,20 +155,20 @@ export class Leader implements MachineLeader {
 
   // ---- Versions ----
 
-  /** The key paths to log for a state of this version. Undefined if this code does not know them, or a member could not read them. */
+  /** The key paths to log for a state of this version, if any. Code that does not know them logs empty ones, to record the entry format. */
   #recordOf(version: number): PathRecord | undefined {
-    const paths = this.#applied.definition.paths.get(version);
-    if (paths === undefined || !mayUseFormat4(this.#applied, this.#context)) return undefined;
+    const { definition, header } = this.#applied;
+    const paths = definition.paths.get(version);
+    if (paths === undefined) return header.record === undefined ? { version: 0, paths: "" } : undefined;
     return { version, paths: trimmed(paths, this.#context.maxEntryBytes - RECORD_OVERHEAD_BYTES) };
   }
 
-  /** The record that the state still lacks. Code that does not know the paths logs an empty one, which only records the entry format. */
+  /** The record that the state still lacks. */
   #dueRecord(): PathRecord | undefined {
     const applied = this.#applied;
     const { version, record } = applied.header;
     if (version === 0 || record?.version === version || pendingMigration(applied) !== null) return undefined;
-    if (!mayUseFormat4(applied, this.#context)) return undefined;
-    return this.#recordOf(version) ?? (record === undefined ? { version: 0, paths: "" } : undefined);
+    return mayUseFormat4(applied, this.#context) ? this.#recordOf(version) : undefined;
   }
 
   /** The members that do not allow the next version. */
@@ -173,6 +177,12 @@ export class Leader implements MachineLeader {
     // No command runs before a new or classic state has been logged, so that must not wait for a member that is down.
     if (header.version === 0 || header.version >= definition.versioning.version) return [];
     return this.#context.members().flatMap(({ name, code }) => ((code?.allowed ?? 0) > header.version ? [] : [name]));
+  }
+
+  /** The last old voter stops before it is upgraded, so a migration can fail on a Temporal value that is accepted moments later. */
+  get #versionFailure(): string | null {
+    if (this.#failure !== null && this.#isBeforeUpgrade && mayUseFormat4(this.#applied, this.#context)) this.#failure = null;
+    return this.#failure;
   }
 
   versionFailure(): string | null {
@@ -196,6 +206,7 @@ export class Leader implements MachineLeader {
   *#changeVersion(batch: CommandBatch): Generator<Uint8Array | null, void> {
     const { isPristine } = this.#applied;
     const version = this.#nextVersion;
+    if (this.#rewrite === null) this.#isBeforeUpgrade = !mayUseFormat4(this.#applied, this.#context);
     if (this.#rewrite === null && isPristine) this.#warnOfOlderMembers(version);
     if (this.#rewrite === null && !isPristine && this.#context.migrations?.tryStart(version) === false)
       return this.#fail(version, INTERRUPTED);
@@ -204,7 +215,8 @@ export class Leader implements MachineLeader {
     try {
       this.#rewrite ??= this.#rewriteWithinHeap(batch, version);
       for (let bytes = 0; this.#rewrite !== null && bytes < OWN_BYTES;) {
-        const next: Part | SmallMigration | null = this.#rewrite.next().value ?? null;
+        const rewrite: Rewrite = this.#rewrite;
+        const next = (this.#isBeforeUpgrade ? beforeUpgrade(() => rewrite.next()) : rewrite.next()).value ?? null;
         const isSmall = next !== null && "changes" in next;
         const entry = isSmall ? batch.migration(version, next.changes, next.steps) : next && batch.part(next);
         if (isSmall ? entry !== null : next?.isLast === true) this.#rewrite = null;
@@ -227,11 +239,11 @@ export class Leader implements MachineLeader {
 
   #fail(version: number, reason: string): void {
     this.#rewrite = null;
-    this.#versionFailure = this.#applied.isPristine
+    this.#failure = this.#applied.isPristine
       ? `the initial state could not be stored, so no command can run: ${reason}`
       : `the migration to version ${version} failed and changed nothing: ${reason}`;
     this.#context.migrations?.failed();
-    this.#context.warn(this.#versionFailure);
+    this.#context.warn(this.#failure);
   }
 
   *#rewriteWithinHeap(batch: CommandBatch, version: number): Rewrite {
@@ -285,7 +297,7 @@ export class Leader implements MachineLeader {
       purpose === "migration"
         ? yield* this.#migrate(batch, version, budget)
         : { tree: this.#applied.tree, changes: null, steps: [] };
-    const record = this.#recordOf(version);
+    const record = this.#isBeforeUpgrade ? undefined : this.#recordOf(version);
     if (changes !== null) yield { changes, steps: record === undefined ? steps : [...steps, { kind: "paths", record }] };
     const onCopied = yield* budget.plan(tree, "decoded");
     const maxBytes = Math.min(MAX_PART_BYTES, this.#context.maxEntryBytes - PART_HEADER_BYTES);

@@ -2,6 +2,7 @@
  * The replicated state machine of a versioned definition. It applies the changes that a leader has logged, and runs no user code, so
  * it cannot diverge. The exception is the log of a classic machine, whose commands it replays (classic/replay.ts).
  */
+
 import { isDeepStrictEqual } from "node:util";
 import { DecodeError, decoding } from "../../core/bytes.js";
 import { withChecksums } from "../../runtime/api/checksums.js";
@@ -28,8 +29,9 @@ import { NONE } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { NOT_A_COMMAND } from "../values/errors.js";
 import { decodeRefusal, encodeFailure, encodeRefusal, isFailure, splitCommand } from "../values/messages.js";
-import { decode } from "../values/round-trip.js";
+import { decode, REMEDY } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
+import { UNTIL_UPGRADED, withTemporalGate } from "../values/temporal.js";
 import { InvalidValue, isPromise } from "../values/values.js";
 import { keysAddedTo, without } from "./added-keys.js";
 import type { Applied } from "./applied.js";
@@ -213,7 +215,9 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     };
     const scope: CommandScope = { objectName: this.objectName, version: () => 1, add: refuse, remove: refuse, pending: refuse };
     const values = decode(this.codec, args) as unknown[];
-    const result = this.definition.within(scope, () => replay(this.tree, this.codec, name, (state) => command(state, ...values)));
+    const run = (): Uint8Array => replay(this.tree, this.codec, name, (state) => command(state, ...values));
+    // No classic command could store a Temporal value, and a replay must have the same outcome.
+    const result = this.definition.within(scope, () => withTemporalGate(() => REMEDY, run));
     if (usesContext)
       throw new Error(`the command ${name} uses timers or events, which a classic machine lacked: ${CONVERT_FIRST}`);
     return result;
@@ -302,11 +306,19 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
   rewrite(change: () => unknown): void {
     this.tree = new StateTree(finished(writableCopy(this.codec, this.tree)), false);
     if (isPromise(change())) throw new Refusal("change returned a promise: it must be synchronous");
+    let hasTemporal = false;
+    // A new state has no members yet that could be rolled back.
+    const gate = (): string | null => {
+      hasTemporal = true;
+      return this.isPristine || this.header.entryFormat >= PATHS_FORMAT ? null : UNTIL_UPGRADED;
+    };
     try {
       finished(checkState(this.tree.root));
       // The values are checked like those of a command, and become read-only.
       const reader = new RecordReader(this.codec, "state");
-      for (const record of stateRecords(this.codec, this.tree.capture(), true)) reader.push(record, false);
+      withTemporalGate(gate, () => {
+        for (const record of stateRecords(this.codec, this.tree.capture(), true)) reader.push(record, false);
+      });
       this.tree = reader.tree as StateTree;
     } catch (error) {
       throw error instanceof InvalidValue ? new Refusal(`the changed state cannot be stored: ${error.message}`) : error;
@@ -314,6 +326,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     // Snapshots omit a pristine state, and the first leader would log its own `initial` instead of the changed one.
     if (this.isPristine)
       this.header = { version: this.definition.versioning.initialVersion, stamp: 1, convertedAt: 0, entryFormat: 1 };
+    if (hasTemporal as boolean) this.#useFormat(PATHS_FORMAT);
     this.isPristine = false;
   }
 

@@ -26,7 +26,7 @@ import { KeyTable, readKey, writeKey } from "./key-table.js";
 
 /** The entry format in which commands share an entry. */
 export const BATCH_FORMAT = 3;
-/** The entry format in which a state records its key paths. */
+/** The entry format in which a state records its key paths, and can hold Temporal values. */
 export const PATHS_FORMAT = 4;
 
 /** The replicated fields of a versioned machine, besides its state, timers, events and keys. */

@@ -124,13 +124,18 @@ export interface CommandContext<Commands, Events> {
   /** The name of the object, without its kind. Reading it throws if the machine does not run as an object. */
   readonly name: string;
   /**
-   * Runs a command exactly once, after a delay, even across restarts and leader changes. Returns the timer's ID.
+   * Runs a command exactly once, after a delay, even across restarts and leader changes. Returns the timer's ID. The delay is in
+   * milliseconds, or is a `Temporal.Duration` without months or years, in which a day has 24 hours.
    *
    * ```ts
    * seat.timer = this.after(30_000, "expire", id);
    * ```
    */
-  after<Name extends keyof Commands & string>(delayMs: number, command: Name, ...args: CommandArguments<Commands[Name]>): number;
+  after<Name extends keyof Commands & string>(
+    delay: number | { readonly [Symbol.toStringTag]: "Temporal.Duration" },
+    command: Name,
+    ...args: CommandArguments<Commands[Name]>
+  ): number;
   /**
    * Cancels a timer. Returns false if it has already fired or been canceled.
    *

@@ -127,7 +127,7 @@ export interface LeaderContext {
   readonly migrations?: MigrationListener;
   /** The members of the latest configuration. `code` is null unless the member is connected and has announced it. */
   members(): readonly { readonly name: string; readonly code: CodeVersion | null }[];
-  /** Whether every member speaks a peer protocol with entry format 4, and on a host, every host. Absent in offline tools. */
+  /** Whether every member speaks a peer protocol with entry format 4, and on a host, every host. */
   allReadFormat4?(): boolean;
   readHeap?(): HeapReading | null;
   /** Monotonic milliseconds. Default: `Date.now`, which a test machine controls. */
@@ -171,7 +171,7 @@ export interface MachineLeader {
   /** For the simulator. The function tells whether the state that the next command would see differs from the one that was committed. */
   watchView?(): (() => boolean) | null;
   waitingFor(): readonly string[];
-  /** Why this leader could not change the state's version, or null. It does not try again. */
+  /** Why this leader could not change the state's version, or null. It tries again only if entry format 4 becomes available. */
   versionFailure(): string | null;
   /** Why a timer or a migration has failed. No caller receives these errors. */
   failures?(): readonly string[];

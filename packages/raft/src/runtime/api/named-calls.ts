@@ -5,7 +5,7 @@
 import { RaftError } from "./errors.js";
 import type { ReadOptions } from "./node.js";
 import type { Stopwatch } from "./time-limit.js";
-import type { Command } from "./typed-call.js";
+import type { Command, PeerVersions } from "./typed-call.js";
 
 /** A symbol, because a byte-level state machine may have a property of any name. */
 export const NAMED_CALLS: unique symbol = Symbol.for("quorate.namedCalls");
@@ -20,8 +20,8 @@ export interface NamedCalls {
   timeLimitOf(message: Uint8Array): NonNullable<ReadOptions["timeLimit"]>;
   /** A command to commit before the first query, if the machine still has its own initial state instead of the logged one. */
   barrierOf(machine: object): Uint8Array | null;
-  /** Never throws: an error of the query is encoded in the result. */
-  query(machine: object, message: Uint8Array, stopwatch?: Stopwatch): Uint8Array;
+  /** Never throws: an error of the query is encoded in the result. `peers` is present if the result may be sent to one. */
+  query(machine: object, message: Uint8Array, stopwatch?: Stopwatch, peers?: PeerVersions): Uint8Array;
   digestOf(result: Uint8Array): string;
   inspect(machine: object): MachineInspection;
 }

@@ -2,6 +2,7 @@
  * A command that a definition's `client` or `at` has called. These calls reveal no log index, so their commands can share an entry, and on
  * the leader they need not be encoded.
  */
+
 import type { Clock } from "../ports.js";
 import type { ProposeResult } from "./node.js";
 
@@ -41,12 +42,23 @@ export function bytesOf(command: Command): Uint8Array {
 type Propose<Options> = (command: Uint8Array, options?: Options) => Promise<ProposeResult>;
 type Call<Options> = (command: Command, options: Options) => Promise<Pick<ProposeResult, "result">>;
 
+/** The features that a machine asks about (wire/features.ts). */
+type Feature = "entryFormat4";
+
+export interface PeerVersions {
+  /** Whether a connected member speaks a protocol version without the feature. */
+  hasPeerWithout(feature: Feature): boolean;
+}
+
+/** The group through which calls are sent. */
+type Sender = PeerVersions & { readonly clock: Clock };
+
 /** Keyed by the function, so that a program that replaces `propose` in a wrapper still sees every command, with an index of its own. */
-const CALLS = new WeakMap<object, { readonly call: unknown; readonly clock: Clock }>();
+const CALLS = new WeakMap<object, { readonly call: unknown; readonly sender: Sender }>();
 
 /** Returns `propose`, and makes `sendCall` use `call` in its place. */
-export function withCalls<Options>(propose: Propose<Options>, call: Call<Options>, clock: Clock): Propose<Options> {
-  CALLS.set(propose, { call, clock });
+export function withCalls<Options>(propose: Propose<Options>, call: Call<Options>, sender: Sender): Propose<Options> {
+  CALLS.set(propose, { call, sender });
   return propose;
 }
 
@@ -63,5 +75,10 @@ export function sendCall<Options>(
 
 /** The clock of a node or route, for the pauses between attempts. Undefined for a wrapper. */
 export function clockOf(target: { readonly propose: object }): Clock | undefined {
-  return CALLS.get(target.propose)?.clock;
+  return CALLS.get(target.propose)?.sender.clock;
+}
+
+/** False for a wrapper, whose peers are unknown. */
+export function hasPeerWithout(target: { readonly propose: object }, feature: Feature): boolean {
+  return CALLS.get(target.propose)?.sender.hasPeerWithout(feature) === true;
 }

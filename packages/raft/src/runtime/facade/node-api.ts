@@ -114,7 +114,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
   }
 
   const api: RaftNode<Machine> = {
-    propose: withCalls(rejecting(propose), (command, options) => submit(asProposed(node, command), options, false), node.clock),
+    propose: withCalls(rejecting(propose), (command, options) => submit(asProposed(node, command), options, false), node),
     openSession: rejecting(openSession),
     // A read takes about a microsecond, so the argument array of `rejecting` would be measurable.
     read(query, options) {
@@ -299,7 +299,7 @@ function sessionApi<Machine extends StateMachine>(node: Group, session: ClientSe
     propose: withCalls<ProposeOptions>(
       rejecting((command, options) => propose(command, optionsOf("a session's call", options), true)),
       (command, options) => propose(asProposed(node, command), options, false),
-      node.clock,
+      node,
     ),
     keepAlive: (options) => request("keepAlive", options),
     detach: () => session.detach(),

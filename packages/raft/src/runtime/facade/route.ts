@@ -82,7 +82,7 @@ export function createRoute<Machine extends StateMachine>(
       submit(false, command instanceof Uint8Array ? new Uint8Array(command) : command, routeOptionsOf("a route's call", options)),
     ),
     (command, options) => submit(true, surelyFits(command, root.options.maxEntryBytes) ? command : bytesOf(command), options),
-    root.clock,
+    root,
   );
 
   const query: RoutedQuery = (message, { signal, timeoutMs }, watch) =>

@@ -241,6 +241,13 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return supports({ version: Math.min(ofMembers, ofHosts ?? ofMembers) }, feature);
   }
 
+  hasPeerWithout(feature: Feature): boolean {
+    return (this.#started?.raft.configuration.members ?? []).some(({ id }) => {
+      const hello = this.hostProcess.peers.helloOf(id);
+      return hello !== null && !supports(hello, feature);
+    });
+  }
+
   get state(): NodeStatus["state"] {
     const raft = this.#started?.raft;
     if (this.#lifecycle.stopCode !== null) return this.#lifecycle.stopCode;

@@ -206,7 +206,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.routing = new Routing(this, {
       locator: this.locator,
       knownGroup: (name) => knownGroup(root, local, name),
-      findObject: (...request) => findObject({ root, calls: this.#calls, kinds: this.kinds }, ...request),
+      findObject: (...request) =>
+        findObject({ root, calls: this.#calls, kinds: this.kinds, protocol: this.#protocol }, ...request),
     });
     const capacity = new Capacity(this, options.maxGroups);
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);

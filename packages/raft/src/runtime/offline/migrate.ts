@@ -90,13 +90,17 @@ export function* importState(
 function adoptInitialState(machine: StateMachine): void {
   const executor = executorOf(machine);
   if (executor == null) return;
+  // Release 0.14.0 can read the state unless it has Temporal values. For those, the leader tries again in entry format 4.
+  let hasFailed = false;
   const leader = executor.lead({
     name: "",
     maxEntryBytes: Number.POSITIVE_INFINITY,
     members: () => [],
     nextUint32: () => 0,
+    allReadFormat4: () => hasFailed,
     warn(message) {
-      throw new Refusal(message);
+      if (hasFailed) throw new Refusal(message);
+      hasFailed = true;
     },
   });
   while (executor.status().stateVersion === 0 && leader.idleMs() <= 0)

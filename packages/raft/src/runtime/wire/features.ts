@@ -12,7 +12,7 @@ import type { PeerHello } from "../ports.js";
 export const FEATURES = {
   /** Everything that release 0.14.0 supports. A peer that lacks it is refused, so no other code needs to ask. */
   base: 15,
-  /** Entry format 4 of versioned machines. A leader asks `mayUseFormat4` (machine/versioned/applied.ts). */
+  /** Entry format 4 of versioned machines: key paths and Temporal values. A leader asks `mayUseFormat4` (machine/versioned/applied.ts). */
   entryFormat4: 16,
 } as const;
 

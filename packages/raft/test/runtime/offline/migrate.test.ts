@@ -1,10 +1,13 @@
 /** Creating a data directory from a state machine, and loading a data directory into a state machine. */
+
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 import { type InitialMember, importDirectory, loadDirectory, openReplica, type ProgressOptions } from "../../../src/index.js";
+import { defineMachine } from "../../../src/machine/api/define-machine.js";
+import type { VersionedMachine } from "../../../src/machine/versioned/machine.js";
 import { isSameImport } from "../../../src/runtime/process/imported.js";
 import { Tally } from "../virtual-nodes.js";
 
@@ -57,4 +60,15 @@ test("an import that is canceled at any point leaves no file, and can be repeate
     );
   }
   expect(attempts).toBeGreaterThan(5);
+});
+
+test.each([
+  ["a Date", new Date(0), 1],
+  ["a Temporal value", new Temporal.Instant(0n), 4],
+])("an initial state with %s is imported in the oldest entry format that can hold it", async (name, at, entryFormat) => {
+  const path = join(folder, name);
+  const definition = defineMachine({ version: 1, initial: { at }, commands: { get: (state) => state.at } });
+  await importDirectory(path, { name: "a", cluster: CLUSTER, token: name }, async () => definition());
+  const machine = (await loadDirectory(path, definition)).machine as VersionedMachine<{ at: typeof at }>;
+  expect([machine.state.at.toJSON(), machine.header.entryFormat]).toEqual([at.toJSON(), entryFormat]);
 });

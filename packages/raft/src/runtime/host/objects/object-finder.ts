@@ -31,6 +31,7 @@ interface Parts {
   readonly root: Root;
   readonly calls: Pick<GroupCalls<StateMachine>, "add" | "awaitRemoval">;
   readonly kinds: ReadonlyMap<string, KindHooks>;
+  readonly protocol: { readonly version: number };
 }
 
 /** `command` is null for a call that must not create the object. Every error is `not-executed`, because the call was not sent. */
@@ -74,9 +75,13 @@ function* find(call: AbortableCall, parts: Parts, object: ObjectName, command: U
 }
 
 /** What the caller gets if the object is missing, or null if the command creates it. */
-function reasonNotToCreate({ root, kinds }: Parts, object: ObjectName, command: Uint8Array): RaftError | ProposeResult | null {
+function reasonNotToCreate(
+  { root, kinds, protocol }: Parts,
+  object: ObjectName,
+  command: Uint8Array,
+): RaftError | ProposeResult | null {
   const kind = kinds.get(object.kind) as KindHooks;
-  const result = tryCommand(root, kind.create(nameOfObject(object)), command);
+  const result = tryCommand(root, kind.create(nameOfObject(object)), command, protocol.version);
   const rejection = kind.keyedRejection(command, result);
   // A caller takes a `Rejection` with a key as final, but without an object nothing can store it, and a retry might succeed.
   if (rejection !== null) return noSuchObject(object, rejection);

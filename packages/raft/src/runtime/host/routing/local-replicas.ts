@@ -205,7 +205,7 @@ export class LocalReplicas {
       hasStarted = true;
       const barrier = mayNeedBarrier && seen === null ? calls.barrierOf(machine) : null;
       if (barrier !== null) return { barrier };
-      return { result: calls.query(machine, message, stopwatch), index: running.raft.lastApplied, term: 0 };
+      return { result: calls.query(machine, message, stopwatch, this.#host.root), index: running.raft.lastApplied, term: 0 };
     };
     const settle = (error: RaftError | null, outcome: { readonly value: ReturnType<typeof run> } | null): void => {
       if (!this.#pending.has(serving)) return;
