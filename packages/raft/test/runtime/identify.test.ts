@@ -39,6 +39,7 @@ function alone(connected: () => string) {
   const warnings: string[] = [];
   const work = new MembershipWork({
     group: {
+      objectionTo: () => null,
       number: 0,
       obstacle: null,
       beforeChange: (_change, done) => done(),
@@ -53,6 +54,7 @@ function alone(connected: () => string) {
     electionMicros: 1_000_000,
     driver: { leadership: "a in 2", newRequestId: () => 1, feed: (input) => input(raft, 0) },
     peers: {
+      helloOf: () => null,
       connectedAs: (name) => (name === "c" ? connected() : null),
       handshakeAt: () => ({ ...HELLO, incarnation: BigInt(connected().slice(2)) }),
       reaches: (id) => id === connected(),

@@ -19,6 +19,8 @@ export interface Applied extends Pick<Executor, "code" | "nextMigration" | "obje
   readonly isPristine: boolean;
   /** True if some parts of a migrated state have been applied, but not the last. */
   readonly isPartlyMigrated: boolean;
+  /** Why this member's host must log no initial state and no key paths for this kind of group, or null. */
+  readonly obstacleToStart: string | null;
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Runs the commands and timers of one batch. Each gets exactly one slot, even if it fails. */
 
 import { invariant } from "../../core/invariants.js";
+import type { PathRecord } from "../../runtime/api/executor.js";
 import { type Entries, type LeaderContext, PLAIN_SLOT, type Slot } from "../../runtime/api/executor.js";
 import { NO_LIMIT, type Overrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import type { Command } from "../../runtime/api/typed-call.js";
@@ -14,7 +15,6 @@ import type { CommandEffects } from "./batch-entry.js";
 import { CommandRunner, type Failure, failureOf, type Ran } from "./command-run.js";
 import { decodeAcknowledgement, encodePart, type Part, type Step } from "./entries.js";
 import { EntryWriter, type Oversize } from "./entry-writer.js";
-import type { PathRecord } from "./key-paths.js";
 import type { LeaderKeys } from "./leader-keys.js";
 import { describeFailure } from "./location.js";
 import { describeOversize } from "./oversize.js";

@@ -6,6 +6,7 @@
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import { errorMessage } from "../../core/error-message.js";
+import type { PathRecord } from "../../runtime/api/executor.js";
 import { PART_PREFIX } from "../../runtime/api/versioned-data.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Change, type Move, NONE } from "../values/change.js";
@@ -13,7 +14,6 @@ import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { memberInJson, writeChanges } from "../values/json-writer.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
 import type { StateTree } from "../values/state-tree.js";
-import type { PathRecord } from "./key-paths.js";
 import { encodedLengthOf, readKey, type StoredKey, writeKey } from "./key-table.js";
 
 export interface Link {

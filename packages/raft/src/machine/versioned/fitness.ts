@@ -10,10 +10,11 @@
  * Rules 2 and 3 need a record of the state's version. Without one, a new key cannot be told from a key that a command has deleted.
  */
 import { decoding } from "../../core/bytes.js";
+import type { PathRecord } from "../../runtime/api/executor.js";
 import { isPartEntry } from "../../runtime/api/versioned-data.js";
 import type { VersionedDefinition } from "./definition.js";
 import { decodeEffects, decodePart } from "./entries.js";
-import { addedPaths, lacksPath, type PathRecord, pathsText } from "./key-paths.js";
+import { addedPaths, lacksPath, pathsText } from "./key-paths.js";
 import { type Header, leadingRecordOf } from "./snapshot.js";
 
 type Code = Pick<VersionedDefinition, "paths" | "versioning">;

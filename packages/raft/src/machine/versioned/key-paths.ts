@@ -3,27 +3,20 @@
  *
  * 1. An object is listed if it is plain, all its keys are identifiers, and its parent is listed. Any other object is a table, whose keys
  *    are data. A key whose value is undefined does not count.
- * 2. Objects are listed outermost first, each with all its keys or not at all, up to `MAX_PATHS` keys and `MAX_BYTES`.
+ * 2. Objects are listed outermost first, each with all its keys or not at all, up to `MAX_PATHS` keys and `MAX_PATH_BYTES`.
  * 3. Only objects that both sides list are compared. Omitting an object can therefore hide a difference, but never invent one.
  *
  * Paths are stored as text, such as `state:balance,limits;state.limits:daily`.
  */
+import { MAX_PATH_BYTES } from "../../runtime/api/executor.js";
 import { kindOf } from "../values/values.js";
 
 const MAX_PATHS = 256;
-const MAX_BYTES = 16 * 1024;
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u;
 const ROOT = "state";
 
 /** The paths of an object without keys. */
 export const NO_KEYS = `${ROOT}:`;
-
-/** The key paths that a group has recorded. */
-export interface PathRecord {
-  /** The version whose initial state has them, or 0 if no leader has known any. */
-  readonly version: number;
-  readonly paths: string;
-}
 
 type Fields = Record<string, unknown>;
 
@@ -38,7 +31,7 @@ export function pathsOf(initial: unknown): string {
     listed.push(`${path}:${keys.sort().join()}`);
     for (const key of keys) values.push([`${path}.${key}`, fields[key]]);
   }
-  return trimmed(listed.join(";"), MAX_BYTES);
+  return trimmed(listed.join(";"), MAX_PATH_BYTES);
 }
 
 /** Drops the innermost objects until the text fits. */
@@ -63,6 +56,10 @@ export function addedPaths(before: string, after: string): string[] {
     for (const key of keys) if (!old.includes(key)) added.add(`${path}.${key}`);
   }
   return [...added];
+}
+
+export function pathsDiffer(one: string, other: string): boolean {
+  return addedPaths(one, other).length + addedPaths(other, one).length > 0;
 }
 
 /** Whether the state has the path's parent as a plain object, but no value at the path. */

@@ -7,6 +7,7 @@
 
 import { invariant } from "../../core/invariants.js";
 import { WarningLimiter } from "../../platform/log/warning-limiter.js";
+import type { PathRecord } from "../../runtime/api/executor.js";
 import { type Batch, type LeaderContext, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
@@ -17,7 +18,7 @@ import { InvalidValue } from "../values/values.js";
 import { type Applied, mayUseFormat4 } from "./applied.js";
 import { CommandBatch } from "./command-batch.js";
 import { PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
-import { type PathRecord, trimmed } from "./key-paths.js";
+import { trimmed } from "./key-paths.js";
 import { LeaderKeys } from "./leader-keys.js";
 import { describeFailure } from "./location.js";
 import { type Migrated, runMigration, stateChunks } from "./migration.js";
@@ -155,11 +156,16 @@ export class Leader implements MachineLeader {
 
   // ---- Versions ----
 
-  /** The key paths to log for a state of this version, if any. Code that does not know them logs empty ones, to record the entry format. */
+  /**
+   * The key paths to log for a state of this version, if any. A canary's paths would make the correct members unfit, so they need a
+   * quorum. A leader that does not know them, or may not log them, logs empty ones, to record the entry format.
+   */
   #recordOf(version: number): PathRecord | undefined {
     const { definition, header } = this.#applied;
     const paths = definition.paths.get(version);
-    if (paths === undefined) return header.record === undefined ? { version: 0, paths: "" } : undefined;
+    const isAgreed = paths !== undefined && this.#context.hasQuorumFor?.(version) !== false;
+    if (!isAgreed || this.#applied.obstacleToStart !== null)
+      return header.record === undefined ? { version: 0, paths: "" } : undefined;
     return { version, paths: trimmed(paths, this.#context.maxEntryBytes - RECORD_OVERHEAD_BYTES) };
   }
 

@@ -14,6 +14,7 @@ import {
   type MachineLeader,
   malformedEntry,
   migrationPending,
+  type PathRecord,
   pendingMigration,
 } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
@@ -40,6 +41,7 @@ import { applyBatch, slotsIn } from "./batch-entry.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
 import { applyChanges, type DecodedEffects, decodeEffects, decodePart, type Link, type Part, type Step } from "./entries.js";
 import { type Fitness, fitnessOf, storedAfter, unfitnessOn } from "./fitness.js";
+import { pathsDiffer } from "./key-paths.js";
 import { KeyTable } from "./key-table.js";
 import { Leader } from "./leader.js";
 import { lendState, lentMachine } from "./lending.js";
@@ -350,7 +352,7 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
 
   get refusal(): string | null {
     const { version } = this.definition.versioning;
-    if (this.isPristine) return this.#obstacleToStart?.() ?? null;
+    if (this.isPristine) return this.obstacleToStart;
     if (this.header.version <= version) return this.#unfitness;
     return `the state has version ${this.header.version}, but this member's code has version ${version}, so it neither runs commands nor serves reads: deploy version ${this.header.version} or later`;
   }
@@ -375,6 +377,28 @@ export class VersionedMachine<State extends object> implements DefinedMachine<St
     if (this.isPristine && entries.length === 0) return false;
     const { refusal, needs } = fitnessOf(this.definition, storedAfter(this.header, entries));
     return refusal !== null || needs !== null;
+  }
+
+  unrecordedPaths(): readonly PathRecord[] {
+    const recorded = this.header.record?.version ?? 0;
+    return [...this.definition.paths].flatMap(([version, paths]) => (version > recorded ? [{ version, paths }] : []));
+  }
+
+  conflictsWith({ version, paths }: PathRecord): boolean {
+    return pathsDiffer(paths, this.definition.paths.get(version) ?? paths);
+  }
+
+  get fitsRecord(): boolean {
+    const { record, version } = this.header;
+    return version > 0 && record?.version === version && this.refusal === null;
+  }
+
+  get hasFormat4(): boolean {
+    return this.header.entryFormat >= PATHS_FORMAT;
+  }
+
+  get obstacleToStart(): string | null {
+    return this.#obstacleToStart?.() ?? null;
   }
 
   guardStart(obstacle: () => string | null): void {

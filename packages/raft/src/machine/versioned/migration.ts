@@ -4,6 +4,8 @@
  * A migration may touch the whole state, which would block the leader for seconds on drafts, so it runs on a plain copy. If it
  * changes little, its changes are logged like those of a command. Otherwise the copy is logged in parts.
  */
+
+import type { PathRecord } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { MODIFIED_BUILT_IN, saveBuiltIns } from "../drafts/built-ins.js";
 import { checkState } from "../drafts/stored-tree.js";
@@ -17,7 +19,7 @@ import { put, StateTree } from "../values/state-tree.js";
 import { entriesOf, haveOneType, InvalidValue, isObject, isPromise, kindOf } from "../values/values.js";
 import type { VersionedDefinition } from "./definition.js";
 import { type Difference, differences } from "./difference.js";
-import { addedPaths, lacksPath, NO_KEYS, type PathRecord, pathsText } from "./key-paths.js";
+import { addedPaths, lacksPath, NO_KEYS, pathsText } from "./key-paths.js";
 import type { Migration } from "./options.js";
 import { cut, stateRecords } from "./snapshot.js";
 

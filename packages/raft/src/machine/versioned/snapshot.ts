@@ -4,6 +4,7 @@
  */
 
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
+import type { PathRecord } from "../../runtime/api/executor.js";
 import { SNAPSHOT_PREFIX } from "../../runtime/api/versioned-data.js";
 import { StreamParser } from "../../runtime/group/snapshots/snapshot-body.js";
 import { type Capture, emptyLike, TOO_LARGE } from "../values/capture.js";
@@ -21,7 +22,6 @@ import {
   type Step,
   writePathRecord,
 } from "./entries.js";
-import type { PathRecord } from "./key-paths.js";
 import { KeyTable, readKey, writeKey } from "./key-table.js";
 
 /** The entry format in which commands share an entry. */

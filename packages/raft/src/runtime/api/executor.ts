@@ -53,6 +53,15 @@ export interface MachineStatus {
   readonly migratingTo?: number;
 }
 
+export const MAX_PATH_BYTES: number = 16 * 1024;
+
+/** The key paths of an initial state (machine/versioned/key-paths.ts). */
+export interface PathRecord {
+  /** The version whose initial state has them, or 0 if no leader has known any. */
+  readonly version: number;
+  readonly paths: string;
+}
+
 export interface Executor {
   readonly code: CodeVersion;
   /** The name of the object that this instance belongs to, without its kind. Undefined for any other group or node. */
@@ -65,7 +74,15 @@ export interface Executor {
   readonly oldestVersion?: number;
   /** False if the code will surely not be unfit once these entries have been applied. */
   mayBeUnfitAfter?(entries: readonly Uint8Array[]): boolean;
-  /** Until a state has been logged, the result of `obstacle` is this instance's `refusal`, so that it logs no initial state. */
+  /** The key paths of this code for the versions after the state's record. */
+  unrecordedPaths?(): readonly PathRecord[];
+  /** Whether this code has other key paths for that version. */
+  conflictsWith?(record: PathRecord): boolean;
+  /** Whether the state has recorded the key paths of its version, and this code may run on it. */
+  readonly fitsRecord?: boolean;
+  /** Whether the state has recorded entry format 4. */
+  readonly hasFormat4?: boolean;
+  /** While `obstacle` returns a reason, this instance logs neither an initial state nor its key paths. */
   guardStart?(obstacle: () => string | null): void;
   /** The lowest version above the state's that this code does not declare as a null step. Infinity if there is no state yet. */
   readonly nextMigration: number;
@@ -129,6 +146,8 @@ export interface LeaderContext {
   members(): readonly { readonly name: string; readonly code: CodeVersion | null }[];
   /** Whether every member speaks a peer protocol with entry format 4, and on a host, every host. */
   allReadFormat4?(): boolean;
+  /** Whether a quorum of voters has this version, and would be fit for the key paths that this leader has for it. */
+  hasQuorumFor?(version: number): boolean;
   readHeap?(): HeapReading | null;
   /** Monotonic milliseconds. Default: `Date.now`, which a test machine controls. */
   readonly now?: () => number;

@@ -22,6 +22,7 @@ import type { StateMachine } from "../api/state-machine.js";
 import { GROUP } from "../log/group-log.js";
 import { memberName, memberOf } from "../member-id.js";
 import type { Clock, PeerAddress, PeerHello } from "../ports.js";
+import { printable } from "../printable.js";
 import type { Task } from "../task.js";
 import { Timers } from "../timers.js";
 import { type Feature, lowestVersionIn, supports } from "../wire/features.js";
@@ -85,6 +86,7 @@ export interface HostServices {
   tombstoneOf(group: number): Tombstone | null;
   obstacleToStart(kind: string | undefined): string | null;
   commonProtocol(): number;
+  needsFormat4(peer: MemberId): boolean;
   readonly reasonToKeepData: string | null;
 }
 
@@ -241,6 +243,15 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return supports({ version: Math.min(ofMembers, ofHosts ?? ofMembers) }, feature);
   }
 
+  /** Why a peer's release can neither join nor vote, or null. It would stop at the first entry of format 4. */
+  objectionTo(peer: PeerHello | null): string | null {
+    if (peer === null || supports(peer, "entryFormat4")) return null;
+    const isNeeded = this.number === GROUP ? this.#host?.needsFormat4(memberOf(peer)) : undefined;
+    if (!(isNeeded ?? this.executor?.hasFormat4 === true)) return null;
+    const name = printable(peer.name);
+    return `${name} runs release 0.14.0 (peer protocol ${peer.version}), which cannot read what this cluster's defineMachine state machines store since their upgrade: upgrade Quorate on ${name}`;
+  }
+
   hasPeerWithout(feature: Feature): boolean {
     return (this.#started?.raft.configuration.members ?? []).some(({ id }) => {
       const hello = this.hostProcess.peers.helloOf(id);
@@ -344,7 +355,12 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   /** Whether its host lets the group change to these voters. */
   mayChangeVoters(voters: readonly MemberId[]): boolean {
-    return this.#host?.mayChangeVoters(this, voters) ?? true;
+    return this.#objectionToPromoting(voters) === null && (this.#host?.mayChangeVoters(this, voters) ?? true);
+  }
+
+  #objectionToPromoting(members: readonly MemberId[]): string | null {
+    const added = members.filter((id) => this.#started?.raft.configuration.voters.includes(id) !== true);
+    return added.map((id) => this.objectionTo(this.hostProcess.peers.helloOf(id))).find((each) => each !== null) ?? null;
   }
 
   /** A change that only removes voters takes effect at once, so a leader's host must first learn whether it may. */
@@ -354,7 +370,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   }
 
   get obstacleToChange(): string | null {
-    return this.#host?.obstacleToChange(this) ?? null;
+    const promoted = this.#started?.raft.configuration.staged?.promote ?? [];
+    return this.#objectionToPromoting(promoted) ?? this.#host?.obstacleToChange(this) ?? null;
   }
 
   // ---- Status ----

@@ -12,7 +12,7 @@
 
 import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
-import type { Index, Micros } from "../../core/types.js";
+import type { Index, MemberId, Micros } from "../../core/types.js";
 import { asOpeningError } from "../api/given-options.js";
 import type { NodeEvent } from "../api/node.js";
 import { DAY_MS } from "../api/node-call-options.js";
@@ -29,6 +29,7 @@ import type { Directory } from "../process/data-directory.js";
 import type { Exchange } from "../process/exchange.js";
 import { type HostParts, ProcessResources } from "../process/process-resources.js";
 import { OneByOne, perform, runTask, type Task, together } from "../task.js";
+import { supports } from "../wire/features.js";
 import type { GroupReport } from "../wire/host-notes.js";
 import { BackupCalls } from "./backups/backup-calls.js";
 import { jobsOf } from "./backups/jobs.js";
@@ -260,7 +261,9 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       stoppedGroups: () => this.#stoppedGroups(),
       onRoutedNote: (from, note) => this.routing.received(from, note),
       onStrayMessage: (group, summoner) => this.#reconciler.onMessageFor(group, summoner),
+      cannotRun: (group) => this.startFailureOf(group) !== null,
       onConnected: (name) => {
+        this.#protocol.tick();
         this.#formatNotices.announceTo(name);
         this.#confirmations.announceTo(name);
         this.placer.announcements.connected(name);
@@ -290,11 +293,24 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfHost() : [])],
       obstacleToStart: (kind) => this.census.obstacleToStart(kind),
       commonProtocol: () => this.#protocol.version,
+      needsFormat4: (peer) => this.#needsFormat4(peer),
       tombstoneOf: (group) => this.#local.tombstones.get(group) ?? null,
       get reasonToKeepData() {
         return warnings().reasonToKeepData;
       },
     };
+  }
+
+  /**
+   * Whether a peer must be able to read entry format 4 to connect. A member is refused only if the hosts have agreed on that format, and
+   * a replica here uses it, because a group that was restored in the middle of an upgrade must not partition the older hosts.
+   */
+  #needsFormat4(peer: MemberId): boolean {
+    const executors = [...this.census.present].flatMap(({ executor }) => executor ?? []);
+    const isUsed = executors.some(({ hasFormat4 }) => hasFormat4 === true);
+    const isAgreed = supports(this.#protocol, "entryFormat4");
+    if (this.root.running?.raft.configuration.members.some(({ id }) => id === peer) === true) return isUsed && isAgreed;
+    return isUsed || (isAgreed && executors.length + this.kinds.size > 0);
   }
 
   #warningsOfHost(): readonly string[] {

@@ -51,6 +51,8 @@ export interface ManyGroups extends Pick<DirectoryOptions, "beforeBoot" | "onPin
   readonly onRoutedNote?: (from: PeerHello, note: RoutedNote) => void;
   /** A Raft message has arrived for a group that does not run here, and was dropped. */
   readonly onStrayMessage?: (group: number, summoner: Summoner | null) => void;
+  /** Whether the last attempt to start the group here has failed. */
+  readonly cannotRun?: (group: number) => boolean;
   /** A main connection has opened under this name. */
   readonly onConnected?: (name: string) => void;
   /** Called once per heartbeat interval. */

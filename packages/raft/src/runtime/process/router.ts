@@ -64,7 +64,9 @@ export class Router {
     if (group !== undefined) return group.received(hello, decoded);
     if (decoded.kind !== "message") return;
     manyGroups?.onStrayMessage?.(decoded.group, summonerOf(decoded.message));
-    if (isRequestToLeader(decoded.message)) this.#sendNoSuchGroup(hello, decoded.group);
+    // The sender of any other message keeps waiting, because the group is usually about to open.
+    if (isRequestToLeader(decoded.message) || manyGroups?.cannotRun?.(decoded.group) === true)
+      this.#sendNoSuchGroup(hello, decoded.group);
   }
 
   #notePriority(member: MemberId, priority: number): void {

@@ -87,6 +87,8 @@ export class TransportEvents implements TransportHandler {
       return `${name} belongs to another cluster (${hexadecimal(clusterId)}, this is ${hexadecimal(this.#parts.clusterId)}): the initial members, the cluster token or the use of leases differ; compare them on both nodes, and with leases also the election timeout`;
     if (name === options.id)
       return `a peer identifies itself as ${name}, which is this node's name: check that each node has its own name and address`;
+    const objection = groups.root?.objectionTo(hello) ?? null;
+    if (objection !== null) return objection;
     if (peers.hasRestarted(hello)) groups.restarted(memberOf(hello));
     return null;
   }

@@ -14,6 +14,8 @@ export const FEATURES = {
   base: 15,
   /** Entry format 4 of versioned machines: key paths and Temporal values. A leader asks `mayUseFormat4` (machine/versioned/applied.ts). */
   entryFormat4: 16,
+  /** The note `keyPaths` (group/machine/code-versions.ts). */
+  keyPaths: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -7,7 +7,8 @@ import { DecodeError } from "../../core/bytes.js";
 import type { Configuration } from "../../core/membership/configuration.js";
 import { decodeConfiguration, encodeConfiguration, MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
 import type { Index, LogPosition, MemberId, Term } from "../../core/types.js";
-import type { CodeVersion } from "../api/executor.js";
+import type { CodeVersion, PathRecord } from "../api/executor.js";
+import { MAX_PATH_BYTES } from "../api/executor.js";
 import { flag, listOf, type NotesIn, note, struct, text, u8, u32, u32List, u64 } from "./fields.js";
 import { founders } from "./handshake.js";
 import { MAX_MEMBER_ID_BYTES } from "./messages.js";
@@ -131,6 +132,10 @@ export const GROUP_NOTES = {
   forceChange: note(87, { requestId: u64 }),
   /** Refuses a forwarded change that adds a voter, because the leader would bootstrap again if it lost its disk. */
   joinRequired: note(88, { requestId: u64 }),
+  /** The key paths of the sender's `initial` and `heldInitial` that its state has yet to record. It precedes `codeVersion`. */
+  keyPaths: note(89, {
+    records: listOf(struct<PathRecord>({ version: u32, paths: text(MAX_PATH_BYTES) }), 2, "sets of key paths"),
+  }),
 };
 
 /** Notes between processes, which apply to all their groups. They are sent as group 0. */

@@ -43,6 +43,14 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
     get isUnfit() {
       return inner.isUnfit === true;
     },
+    get fitsRecord() {
+      return inner.fitsRecord === true;
+    },
+    get hasFormat4() {
+      return inner.hasFormat4 === true;
+    },
+    unrecordedPaths: () => inner.unrecordedPaths?.() ?? [],
+    conflictsWith: (record) => inner.conflictsWith?.(record) === true,
     get nextMigration() {
       return inner.nextMigration;
     },

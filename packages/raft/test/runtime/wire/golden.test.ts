@@ -257,6 +257,11 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
     "4a020000000300000000000000010700000000000000010300642331fdffff7f",
   ],
   ["codeVersion", encodeNote(2, { kind: "codeVersion", code: { version: 3, allowed: 2 } }), "48020000000300000002000000"],
+  [
+    "keyPaths",
+    encodeNote(2, { kind: "keyPaths", records: [{ version: 3, paths: "state:n" }] }),
+    "59020000000103000000070073746174653a6e",
+  ],
   ["replicaClosing", encodeNote(2, { kind: "replicaClosing" }), "5402000000"],
   [
     "migrationFailed",

@@ -259,8 +259,8 @@ pipeline.stage([], command.steps);`,
     {
       id: "OB20",
       title: "a canary starts a group at a version that its peers lack",
-      find: "executor.startVersion === 1 ? null",
-      replace: "executor.startVersion !== 0 ? null",
+      find: "hasFailed ? null : executor.startVersion",
+      replace: "executor.startVersion !== 0 ? null : executor.startVersion",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/objects/kind-guard.ts", "runtime/host/objects/deploys", [

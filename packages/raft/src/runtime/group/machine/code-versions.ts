@@ -1,14 +1,19 @@
 /**
  * What the members of a `defineMachine` group tell each other, so that the leader knows who can run commands, and when it may migrate:
- * the version of their code, that they are closing, and that the leader's migration has failed. A member whose code is unfit
- * announces that it is closing, because it can neither take over nor count toward a migration.
+ * the version of their code, its key paths, that they are closing, and that the leader's migration has failed. A member whose code is
+ * unfit announces that it is closing, because it can neither take over nor count toward a migration.
+ *
+ * Key paths are sent whole, because a correct deploy can change their text, and therefore a digest. They are sent only until the state
+ * has recorded them, and once per term and connection.
  *
  * Announcements are not needed for safety, because a member whose code does not match the state notices that itself. They therefore
  * stay out of the log, which also keeps them from outliving the process that made them.
  */
+import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId, Term } from "../../../core/types.js";
-import { type CodeVersion, type Executor, pendingMigration } from "../../api/executor.js";
+import { type CodeVersion, type Executor, type PathRecord, pendingMigration } from "../../api/executor.js";
+import { supports } from "../../wire/features.js";
 import type { MigrationFailure } from "../../wire/notes.js";
 import { MAX_FAILURE_CHARACTERS } from "../../wire/notes.js";
 import { encodeNote } from "../../wire/payload.js";
@@ -23,6 +28,8 @@ export class CodeVersions {
   readonly #own: CodeVersion;
   /** `code` is null if the member is closing. */
   readonly #announced = new Map<MemberId, { readonly boot: number; readonly code: CodeVersion | null }>();
+  /** The announced key paths that conflict with this member's. Null until there are any, which saves memory in each group. */
+  #conflicts: Map<MemberId, { readonly boot: number; readonly records: readonly PathRecord[] }> | null = null;
   #sentTerm = 0;
   #sentAt = 0;
   #sentUnfit = false;
@@ -47,10 +54,18 @@ export class CodeVersions {
     const isUnfit = this.#group.refusal !== null && this.#executor().status().stateVersion <= this.#own.version;
     const isRecent = currentTerm === this.#sentTerm && now - this.#sentAt < options.electionTimeoutMs * 1000;
     if (isRecent && isUnfit === this.#sentUnfit) return;
+    if (currentTerm !== this.#sentTerm && !this.#sendPaths(to)) return;
     if (!this.#send(to, isUnfit ? { kind: "replicaClosing" } : { kind: "codeVersion", code: this.#own })) return;
     this.#sentUnfit = isUnfit;
     this.#sentTerm = currentTerm;
     this.#sentAt = now;
+  }
+
+  /** Returns false if the paths are due, but could not be sent. */
+  #sendPaths(to: MemberId): boolean {
+    const records = this.#executor().unrecordedPaths?.() ?? [];
+    if (records.length === 0 || !supports(this.#group.hostProcess.peers.helloOf(to), "keyPaths")) return true;
+    return this.#send(to, { kind: "keyPaths", records });
   }
 
   /** Any member may be the next leader, and must then not hand its leadership back. */
@@ -75,8 +90,41 @@ export class CodeVersions {
     for (const id of this.#announced.keys()) if (!members.some((member) => member.id === id)) this.#announced.delete(id);
   }
 
+  recordPaths(from: MemberId, boot: number, announced: readonly PathRecord[]): void {
+    const records = announced.filter((each) => this.#executor().conflictsWith?.(each) === true);
+    for (const id of this.#conflicts?.keys() ?? []) if (id === from || !this.#raft.progress.has(id)) this.#conflicts?.delete(id);
+    if (records.length === 0) return;
+    this.#conflicts ??= new Map();
+    this.#conflicts.set(from, { boot, records });
+  }
+
+  /** The member's key paths for this version, or null unless they conflict with this member's. */
+  #conflictOf(member: MemberId, version: number): string | null {
+    const known = this.#conflicts?.get(member);
+    if (known === undefined || known.boot !== this.#group.hostProcess.peers.helloOf(member)?.boot) return null;
+    return known.records.find((each) => each.version === version)?.paths ?? null;
+  }
+
+  /** Whether a quorum of voters could serve a state of this version with these conflicting paths, or by default with this member's. */
+  hasQuorumFor(version: number, paths: string | null = null): boolean {
+    const agrees = (id: MemberId): boolean => (this.of(id)?.version ?? 0) >= version && this.#conflictOf(id, version) === paths;
+    return hasQuorum(this.#raft.configuration, agrees);
+  }
+
+  /** Whether the member has other key paths for this version than this member, and shares them with a quorum. */
+  outvotes(member: MemberId, version: number): boolean {
+    const paths = this.#conflictOf(member, version);
+    return paths !== null && this.hasQuorumFor(version, paths);
+  }
+
+  get hasConflicts(): boolean {
+    return (this.#conflicts?.size ?? 0) > 0;
+  }
+
   /** The member has greeted this one. A host can open a replica again without restarting. */
   greeted(member: MemberId): void {
+    // The announcement may have been lost with the previous connection.
+    if (member === this.#raft.leaderId) this.#sentTerm = 0;
     if (this.#announced.get(member)?.code === null) this.#announced.delete(member);
   }
 

@@ -11,14 +11,19 @@
  *
  * 1. The leader transfers to a running voter whose code is older than the version at which the leader would start. That voter would start
  *    at a lower version, so these transfers end too.
- * 2. It waits up to an election timeout for the running voters to announce their versions, but not for a host that is down.
- * 3. It starts the group itself only if a quorum has that version. Every majority then includes a voter that can serve.
+ * 2. It waits up to an election timeout for the running voters to announce their versions, but not for one whose host is down or cannot
+ *    run the group. No code is older than version 1, so for that version it waits only for rule 3.
+ * 3. It starts the group itself only if a quorum has that version, and no conflicting key paths. Every majority then includes a voter
+ *    that can serve.
  * 4. It skips a voter that might start at a version for which the leader's release lacks a step, unless such voters are a quorum. The
  *    leader is then a canary that must not block the group, and becomes unfit.
  * 5. An unfit voter announces that it is closing, and counts for nothing. An unfit leader transfers to any other voter.
+ * 6. It transfers to a voter whose conflicting key paths a quorum shares. That voter satisfies rule 3, so it keeps the leadership. The
+ *    leader of a state without recorded paths transfers likewise, but keeps running commands if that fails.
  */
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
+import type { HostMonitor } from "../../../core/replication/live-hosts.js";
 import type { Index, MemberId, Micros, Term } from "../../../core/types.js";
 import { type CodeVersion, type Executor, pendingMigration } from "../../api/executor.js";
 import type { GroupContext } from "../context.js";
@@ -56,6 +61,7 @@ interface SuccessionParts {
   readonly group: Pick<GroupContext, "clock" | "hostProcess" | "options">;
   readonly raft: Raft;
   readonly versions: CodeVersions;
+  readonly hosts: Pick<HostMonitor, "isDown"> | null;
 }
 
 interface Survey extends Pick<Facts, "isQuorumAhead"> {
@@ -98,9 +104,10 @@ export class Succession {
   /** Call it between batches, when the whole log is applied. `since` is when this member was elected. */
   review(executor: Executor, hasFailed: boolean, since: Micros): void {
     const isOutdated = executor.refusal !== null;
-    // No code is older than version 1, and a leader that cannot store the initial state must tell the callers.
-    const start = isOutdated || hasFailed || executor.startVersion === 1 ? null : executor.startVersion;
+    // A leader that cannot store the initial state must tell the callers.
+    const start = isOutdated || hasFailed ? null : executor.startVersion;
     const pending = start ?? pendingMigration(executor);
+    if (!isOutdated && pending === null && this.#parts.versions.hasConflicts) this.#yieldIfOutvoted(executor);
     if (!isOutdated && (pending === null || (pending === this.#granted && !hasFailed))) return this.#endReview(pending);
     const now = this.#parts.group.clock.now();
     this.#countFailure();
@@ -128,6 +135,16 @@ export class Succession {
     else this.reviewAt = this.isWaiting || successors.length > 0 ? now + this.#electionMicros : null;
   }
 
+  /** Rule 6, for a state that exists. */
+  #yieldIfOutvoted(executor: Executor): void {
+    if (executor.fitsRecord === true) return;
+    const { group, versions } = this.#parts;
+    const [now, { stateVersion }] = [group.clock.now(), executor.status()];
+    this.#countFailure();
+    const [target] = this.#findSuccessors(now, (_code, id) => versions.outvotes(id, stateVersion)).successors;
+    if (target !== undefined && this.#failedTransfers < MAX_FAILED_TRANSFERS) this.#transferTo(target, now);
+  }
+
   #endReview(granted: number | null): void {
     this.#granted = granted;
     this.isWaiting = false;
@@ -148,15 +165,15 @@ export class Succession {
 
   /** The successors are the running voters that could not serve a state of version `start`. This code needs version `oldest` or later. */
   #surveyForStart(start: number, oldest: number, now: Micros): Survey {
-    const { hostProcess } = this.#parts.group;
+    const { group, hosts, versions } = this.#parts;
+    const monitor = hosts ?? group.hostProcess;
     // A held release starts at the version that it allows, if it has `heldInitial`.
     const isTooOld = ({ version, allowed }: CodeVersion): boolean => version < start && allowed < oldest;
     const isCanary = this.#hasQuorum(isTooOld);
     const qualifies = (code: CodeVersion): boolean => code.version < start && (isCanary || !isTooOld(code));
-    return {
-      ...this.#findSuccessors(now, (code, id) => !hostProcess.isDown(id) && (code === null || qualifies(code))),
-      isQuorumAhead: this.#hasQuorum(({ version }) => version >= start),
-    };
+    const mayQualify = (code: CodeVersion | null, id: MemberId): boolean =>
+      !monitor.isDown(id) && (code === null ? start > 1 : qualifies(code) || versions.outvotes(id, start));
+    return { ...this.#findSuccessors(now, mayQualify), isQuorumAhead: versions.hasQuorumFor(start) };
   }
 
   #hasQuorum(counts: (code: CodeVersion) => boolean): boolean {

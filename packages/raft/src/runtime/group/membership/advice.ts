@@ -20,6 +20,8 @@ export interface LocalView {
   readonly isHostedGroup: boolean;
   /** Whether a node has been a member before, or undefined if it has not reported that. */
   readonly wasMember: (id: MemberId) => boolean | undefined;
+  /** Why the release of a connected node is too old, or null. */
+  readonly objectionTo?: (id: MemberId) => string | null;
 }
 
 function command({ isHostedGroup }: LocalView, verb: string): string {
@@ -53,6 +55,8 @@ export function obstacleTo(view: LocalView, member: MemberRecord): string | null
   if (namesake?.id === found) return `${subject}: it is already a member. Unless a new node will take over that address, ${undo}`;
   if (namesake !== undefined)
     return `${subject}: a member with another data directory has that name. If that member has lost its data, ${undo}; then ${howToReplace(view, namesake.name)}. Otherwise restart the new node with a different name and an empty directory`;
+  const objection = view.objectionTo?.(found) ?? null;
+  if (objection !== null) return `${subject}: ${objection}, or ${undo}`;
   const wasMember = view.wasMember(found);
   if (wasMember === true)
     return `${subject}: its directory holds the log of a former member; move the directory aside, and restart the node with the join option`;

@@ -77,13 +77,13 @@ interface Pending {
 export interface MembershipParts {
   readonly group: Pick<
     GroupContext,
-    "beforeChange" | "obstacle" | "obstacleToChange" | "leader" | "mayReturn" | "number" | "timers" | "warning"
+    "beforeChange" | "obstacle" | "obstacleToChange" | "leader" | "mayReturn" | "number" | "objectionTo" | "timers" | "warning"
   >;
   readonly raft: Raft;
   readonly growth: Pick<GrowthGuard, "announceForce" | "refuses">;
   readonly electionMicros: Micros;
   readonly driver: Pick<Driver, "leadership" | "newRequestId" | "feed">;
-  readonly peers: Pick<GroupPeers, "connectedAs" | "handshakeAt" | "reaches">;
+  readonly peers: Pick<GroupPeers, "connectedAs" | "handshakeAt" | "helloOf" | "reaches">;
   /** Members that are reachable at an address they announced, which differs from the one in the log. */
   readonly moved: () => readonly Moved[];
 }
@@ -288,7 +288,7 @@ export class MembershipWork {
    * member, because a previous leader may have started admitting it and been deposed before that committed.
    */
   #identify(): void {
-    const { raft, driver, peers } = this.#parts;
+    const { group, raft, driver, peers } = this.#parts;
     this.#refusedAsFormer.clear();
     if (raft.role !== "leader") return;
     const { members } = raft.configuration;
@@ -299,7 +299,8 @@ export class MembershipWork {
       if (found === null || isPlaceholder(found)) continue;
       const realName = memberName(found);
       if (realName !== name && name !== address) continue;
-      if (members.some((other) => other !== member && (other.id === found || other.name === realName))) {
+      const isTaken = members.some((other) => other !== member && (other.id === found || other.name === realName));
+      if (isTaken || group.objectionTo(peers.helloOf(found)) !== null) {
         this.#warnOnce(member, found);
         continue;
       }
@@ -343,7 +344,14 @@ export class MembershipWork {
   get #view(): LocalView {
     const { group, raft, peers } = this.#parts;
     const { id, configuration } = raft;
-    return { id, configuration, peers, isHostedGroup: group.number !== GROUP, wasMember: (node) => this.#wasMember(node) };
+    return {
+      id,
+      configuration,
+      peers,
+      isHostedGroup: group.number !== GROUP,
+      wasMember: (node) => this.#wasMember(node),
+      objectionTo: (node) => group.objectionTo(peers.helloOf(node)),
+    };
   }
 
   /** Why the nodes that respond at the addresses of new members are not admitted, by the new member's name. */

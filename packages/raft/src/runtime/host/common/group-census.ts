@@ -60,10 +60,15 @@ export class GroupCensus {
     return this.#entries.size;
   }
 
-  /** Why this host must start no group of this kind, or null. Unfit code would give it a state that the other hosts cannot serve. */
+  /**
+   * Why this host must start no group of this kind, or null. Unfit code would give it a state that the other hosts cannot serve. If the
+   * code fits another group's record, the unfit replica is the exception, and must not block the whole kind.
+   */
   obstacleToStart(kind: string | undefined): string | null {
     const group = this.unfit.values().find((each) => each.kind === kind);
-    return group === undefined ? null : `this host starts no new group of this kind, because ${describeUnfit(group)}`;
+    if (group === undefined || this.present.values().some((each) => each.kind === kind && each.executor?.fitsRecord === true))
+      return null;
+    return `this host starts no new group of this kind, because ${describeUnfit(group)}`;
   }
 
   add(group: Group): void {

@@ -3,24 +3,30 @@
  * move to any host, and each host can be rolled back until the last one has been upgraded.
  */
 import { lowestVersionIn } from "../../wire/features.js";
-import { PROTOCOL_VERSION } from "../../wire/handshake.js";
 import type { Root } from "./host-view.js";
 
 export class HostProtocol {
   readonly #root: Root;
-  /** The highest version that all hosts have spoken at once. No host may go below it, so a host that is down counts as speaking it. */
+  /** The version that all hosts have spoken at once. A host that is down counts as speaking it, until it returns with a lower one. */
   #agreed = 0;
 
   constructor(root: Root) {
     this.#root = root;
   }
 
+  /** It is 0 until group 0 has caught up, because an older configuration may lack a host. */
   get version(): number {
+    return this.#root.running?.catchUp.hasCaughtUp === true ? this.likelyVersion : 0;
+  }
+
+  /** Trusts any configuration, so nothing that is logged may depend on it. */
+  get likelyVersion(): number {
     const { running, hostProcess } = this.#root;
     return running === null ? 0 : lowestVersionIn(running.raft, hostProcess.peers, this.#agreed);
   }
 
+  /** Called once per heartbeat interval, and when a host connects. */
   tick(): void {
-    if (this.#agreed < PROTOCOL_VERSION) this.#agreed = Math.max(this.#agreed, this.version);
+    this.#agreed = this.version;
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Decides when a rolling deploy may continue: group 0 serves, and each local replica has caught up once. Groups that arrive or lose
- * their leader afterwards do not count, because one tenant must not take its hosts out of service. An unfit replica does count,
- * because its cause is the release.
+ * their leader afterwards do not count, because one tenant must not take its hosts out of service. An unfit replica
+ * keeps a host from becoming ready, because its likely cause is the release. Afterwards it counts like any other broken replica.
  *
  * A replica quiesces only if it has its leader's whole log, so an idle group needs no check. An awake one proves the same with a read.
  */
@@ -39,6 +39,7 @@ export class HostReadiness {
   readonly #reading = new Set<Group>();
   /** When a pending replica last had a leader or caught up. Time in which group 0 does not serve counts as progress. */
   #progressAt: Micros = 0;
+  #hasBeenReady = false;
 
   constructor(host: Subject) {
     this.#host = host;
@@ -51,11 +52,13 @@ export class HostReadiness {
     if (root.isUp && this.#host.lameDuck.isLeaving) return "the host is being removed from the cluster";
     if (!root.readiness.isReady) return root.readiness.obstacle;
     const [unfit] = this.#host.census.unfit;
-    if (unfit !== undefined) return `the host cannot serve, because ${describeUnfit(unfit)}`;
+    if (unfit !== undefined && !this.#hasBeenReady) return `the host cannot serve, because ${describeUnfit(unfit)}`;
     if (this.#isMostlyBroken) return this.#describeBroken();
     if (this.#stage.is !== "catchingUp") return "the host is opening its groups";
     const { pending } = this.#stage;
-    return pending.size === 0 ? null : `waiting for ${namesOf(pending)} to find a leader and catch up`;
+    if (pending.size > 0) return `waiting for ${namesOf(pending)} to find a leader and catch up`;
+    this.#hasBeenReady = true;
+    return null;
   }
 
   /** If most replicas are broken or lack descriptors, and more than one, the cause is the release or the host, not a tenant. */
@@ -89,7 +92,10 @@ export class HostReadiness {
   /** Called once per heartbeat interval. */
   tick(): void {
     const { root, census } = this.#host;
-    if (this.#stage.is === "catchingUp" && this.#stage.pending.size === 0) return;
+    if (this.#stage.is === "catchingUp" && this.#stage.pending.size === 0) {
+      this.#hasBeenReady ||= this.obstacle === null;
+      return;
+    }
     if (this.#stage.is !== "catchingUp" || !root.readiness.isReady) this.#progressAt = root.clock.now();
     if (!root.readiness.isReady || root.running === null) return;
     if (this.#stage.is === "waitingForList") this.#stage = { is: "opening", through: root.running.raft.lastApplied };

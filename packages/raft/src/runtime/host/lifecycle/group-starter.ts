@@ -28,7 +28,7 @@ const MAX_BATCH = 64;
 
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
   readonly root: Pick<Root, "warning">;
-  readonly hostProcess: Pick<ProcessResources, "directory">;
+  readonly hostProcess: Pick<ProcessResources, "announceAbsence" | "directory" | "flush">;
   readonly phases: GroupPhases;
   readonly local: LocalGroups<Machine>;
   readonly reopenings: Pick<Reopenings, "failed" | "succeeded">;
@@ -86,8 +86,16 @@ export class GroupStarter<Machine extends StateMachine> {
   /** Returns true if the group is an object that this host cannot run. */
   skipIfKindIsMissing(start: Start): boolean {
     const failure = this.#parts.local.missingKindOf(start.record);
-    if (failure !== null) this.#parts.phases.enter(start.record.group, { ...start, is: "lacksKind", failure });
-    return failure !== null;
+    if (failure === null) return false;
+    this.#parts.phases.enter(start.record.group, { ...start, is: "lacksKind", failure });
+    this.#announceAbsence(start);
+    return true;
+  }
+
+  /** The first leader of a new group may be waiting for this replica's version. The router tells a leader that starts later. */
+  #announceAbsence({ record }: Start): void {
+    this.#parts.hostProcess.announceAbsence(record.group);
+    this.#parts.hostProcess.flush();
   }
 
   /** Startup gives every stored group a node, because the log must be checked for all of them. */
@@ -242,6 +250,7 @@ export class GroupStarter<Machine extends StateMachine> {
 
   #postpone(hosted: HostedGroup<Machine>, start: Start): void {
     this.#waitlist.add(start);
+    this.#announceAbsence(start);
     this.#dropNode(hosted);
   }
 }

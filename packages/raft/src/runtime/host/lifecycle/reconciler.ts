@@ -48,7 +48,7 @@ interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "dis
   readonly phases: GroupPhases;
   readonly reserve: DescriptorReserve;
   readonly fence: RemovalFence;
-  readonly hostProcess: Pick<ProcessResources, "directory" | "exchange">;
+  readonly hostProcess: Pick<ProcessResources, "announceAbsence" | "directory" | "exchange" | "flush">;
   /** Every removal up to this index of the group list is now durable. */
   readonly onRemoved: (through: Index) => void;
   /** Returns once no restore writes the files of these groups. */

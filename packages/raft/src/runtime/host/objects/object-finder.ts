@@ -31,7 +31,7 @@ interface Parts {
   readonly root: Root;
   readonly calls: Pick<GroupCalls<StateMachine>, "add" | "awaitRemoval">;
   readonly kinds: ReadonlyMap<string, KindHooks>;
-  readonly protocol: { readonly version: number };
+  readonly protocol: { readonly likelyVersion: number };
 }
 
 /** `command` is null for a call that must not create the object. Every error is `not-executed`, because the call was not sent. */
@@ -81,7 +81,7 @@ function reasonNotToCreate(
   command: Uint8Array,
 ): RaftError | ProposeResult | null {
   const kind = kinds.get(object.kind) as KindHooks;
-  const result = tryCommand(root, kind.create(nameOfObject(object)), command, protocol.version);
+  const result = tryCommand(root, kind.create(nameOfObject(object)), command, protocol.likelyVersion);
   const rejection = kind.keyedRejection(command, result);
   // A caller takes a `Rejection` with a key as final, but without an object nothing can store it, and a retry might succeed.
   if (rejection !== null) return noSuchObject(object, rejection);

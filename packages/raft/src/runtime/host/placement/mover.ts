@@ -284,6 +284,8 @@ export class Mover {
   #obstacleOf(group: Group, id: MemberId): string | null {
     if (isHostDown(this.#host.root, id)) return `${memberName(id)} is down: start it, or retire it`;
     if (isBeingRemoved(this.#host.root, id)) return `${memberName(id)} is being removed${adviceOnMark(this.#host.root, id)}`;
+    const objection = group.objectionTo(group.hostProcess.peers.helloOf(id));
+    if (objection !== null) return objection;
     if (this.#capacity.isFull(id)) return `${memberName(id)} already has ${MAX_REPLICAS} replicas: add a host`;
     const failures = [this.#assignments.get(group)?.backoffs.get(id), this.#hostBackoffs.get(id)];
     return failures.find((failure) => this.#hostPolicy.applies(failure, id))?.reason ?? null;
