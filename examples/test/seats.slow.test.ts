@@ -30,6 +30,8 @@ type Seat = { id: string; status: string; customer?: string };
 
 class Service extends ProcessCluster {
   readonly #server = join(this.processes.withBundles(EXAMPLE), "server.js");
+  /** Null once every member has run this Quorate, because the cluster then refuses the older one. */
+  oldServer = OLD_SERVER;
 
   constructor(members: InitialMembers) {
     super(new Processes(), members);
@@ -40,7 +42,7 @@ class Service extends ProcessCluster {
     const portsOf = (kind: "peer" | "client"): string => NAMES.map((each) => portOf(this.addresses(each)[kind])).join();
     const ports = { PEER_PORTS: portsOf("peer"), HTTP_PORTS: portsOf("client") };
     const settings = { DATA: this.folder, SEATS: String(SEATS), HOLD_MS: "1500", ...ports, ...environment };
-    const server = release === "1" && OLD_SERVER !== null ? OLD_SERVER : this.#server;
+    const server = (release === "1" ? this.oldServer : null) ?? this.#server;
     const child = this.spawn(name, [process.execPath, server, name, release], settings);
     await child.waitForLine((line) => line.includes("runs release"), "that it listens");
     return child;
@@ -156,8 +158,8 @@ test("no seat is sold twice, no e-mail is lost, and all members agree", { timeou
   const service = new Service(await onLoopback(NAMES));
   await Promise.all(NAMES.map((name) => service.start(name, "1")));
   const load = new Load(service);
-  const deploy = async (release: string, environment: Record<string, string> = {}): Promise<void> => {
-    for (const name of NAMES) {
+  const deploy = async (release: string, environment: Record<string, string> = {}, names = NAMES): Promise<void> => {
+    for (const name of names) {
       await load.advance();
       await service.end(name, "SIGTERM");
       await service.start(name, release, environment);
@@ -175,7 +177,12 @@ test("no seat is sold twice, no e-mail is lost, and all members agree", { timeou
   const stateVersions = async (): Promise<unknown[]> => (await service.statuses()).map(({ machine }) => machine?.stateVersion);
 
   await killLeader("1");
+  if (OLD_SERVER !== null) {
+    await deploy("2", { HOLD_MIGRATION: "1" }, ["a", "b"]);
+    await deploy("1", {}, ["a", "b"]);
+  }
   await deploy("2", { HOLD_MIGRATION: "1" });
+  service.oldServer = null;
   expect(await service.settled("a", "POST", "/waitlist?customer=bob")).toEqual({
     status: 409,
     text: "the waitlist is not open yet\n",

@@ -86,10 +86,15 @@ test.skipIf(isSkipped).each(["openRaftNode", "openRaftHost", "openStore"])(
       return cluster.spawn(name, command).waitForLine((line) => line === "ready", "that it is ready");
     };
     await Promise.all(cluster.names.map((name) => start(name, OLD)));
-    for (const program of [CLI, OLD])
-      for (const name of cluster.names) {
+    async function roll(program: string, names: readonly string[]): Promise<void> {
+      for (const name of names) {
         expect(await cluster.stop(name)).toBe(0);
         await start(name, program);
       }
+    }
+    // Only the nodes store a versioned machine, which can be rolled back until the last member has been upgraded.
+    const canaries = open === "openRaftNode" ? cluster.names.slice(0, -1) : cluster.names;
+    for (const program of [CLI, OLD]) await roll(program, canaries);
+    await roll(CLI, cluster.names);
   },
 );

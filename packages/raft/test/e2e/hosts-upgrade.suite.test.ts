@@ -344,18 +344,23 @@ test.skipIf(OLD_PROGRAM === undefined)(
 
     await Promise.all(NAMES.map((id) => deploy(id, old, { cluster })));
     await createObject("a");
-    for (const build of [current, old])
-      for (const id of NAMES) {
+    async function roll(build: typeof current, ids: readonly string[]): Promise<void> {
+      for (const id of ids) {
         await deploy(id, build, { cluster });
         await createObject(id);
         await expectObjects(id);
       }
+    }
+    // A rollback is possible until the last host has been upgraded.
+    for (const build of [current, old]) await roll(build, NAMES.slice(0, -1));
 
     await deploy("a", current, { cluster });
     await retrying(() => hostOf("a").backup(`${folder}/backup`));
     await deploy("new", old, { cluster: [{ name: "new", address: `127.0.0.1:${(await freePorts(1))[0]}` }] });
     expect(await hostOf("new").restore(`${folder}/backup`)).toMatchObject({ restored: names.length });
     await expectObjects("new");
+
+    await roll(current, NAMES.slice(1));
   },
   300_000,
 );
