@@ -76,6 +76,31 @@ describe("a canary with other keys", () => {
     expect(recordIn("b", "g")).toEqual({ version: 1, paths: "state:stats;state.stats:visits" });
   });
 
+  test("is not given the leadership again and again while an older host delays the record", async () => {
+    oldMembers("d");
+    let onA = correct;
+    let transfers = 0;
+    const fleet = new Fleet("abcd", 0, {
+      each: (host) => ({
+        stateMachine: (host === "a" ? onA : correct) as never,
+        priority: host === "a" ? 100 : 1,
+      }),
+      options: { balanceLeaders: true },
+      happened(_host, { name }, { type }) {
+        if (name === "g" && type === "transferStarted") transfers += 1;
+      },
+    });
+    await fleet.settled(fleet.api("b").createGroup("g", { members: ["a", "b", "c"] }));
+    await fleet.pass(2000);
+    onA = faulty;
+    fleet.close("a");
+    fleet.start("a");
+    await fleet.pass(5000);
+    transfers = 0;
+    fleet.run(120_000);
+    expect(transfers).toBe(0);
+  });
+
   test("records no keys on a host that is known to be unfit", () => {
     const { machine } = new LocalLeader(correct, correct(), { allReadFormat4: () => false }).settle();
     const canary = restored(faulty, machine);

@@ -1,9 +1,11 @@
 /** The default codec stores Temporal values exactly, but only once no member of release 0.14.0 could get one. */
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { defineMachine, plainCopy, Rejection } from "../../src/index.js";
+import { RecordCopies } from "../../src/machine/drafts/record-copies.js";
 import { createTestMachine } from "../../src/machine/testing/test-machine.js";
 import { abbreviate } from "../../src/machine/values/abbreviate.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
+import { makeReadOnly } from "../../src/machine/values/read-only.js";
 import type { VersionedMachine } from "../../src/machine/versioned/machine.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { ObjectHosts } from "../runtime/host/objects/object-hosts.js";
@@ -156,6 +158,21 @@ test("a migration's change and a key's other arguments are noticed", async () =>
   const later = (state: State) => void Object.assign(state, { value: (state.value as Temporal.Instant).add({ hours: 1 }) });
   const next = old.deploy(define({ version: 2, migrations: { 2: later } }));
   expect(await next.client.read((state) => String(state.value))).toBe("2030-01-01T01:00:00Z");
+});
+
+test("a long query's write to its copy of a record is noticed", () => {
+  const record = { at: instant() };
+  makeReadOnly(record);
+  const copies = new RecordCopies(defaultCodec);
+  const copy = copies.viewOf(record) as typeof record;
+  expect([String(copy.at), copies.areUnchanged]).toEqual([TEXT, true]);
+  copy.at = copy.at.add({ hours: 1 });
+  expect(copies.areUnchanged).toBe(false);
+});
+
+test("a long malformed text is refused without backtracking", () => {
+  const text = JSON.stringify({ $: "Temporal.ZonedDateTime", v: "Z[][u-ca=".repeat(100_000) });
+  expect(() => defaultCodec.decode(Buffer.from(text))).toThrow("cannot create the Temporal.ZonedDateTime");
 });
 
 test("a subclass is refused, and an added property is not stored", async () => {

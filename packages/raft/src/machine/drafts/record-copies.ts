@@ -10,6 +10,7 @@ import { HEAP_LIMIT } from "../../platform/process/heap-limit.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
 import { isReadOnlyDate } from "../values/read-only.js";
+import { temporalTypeOf } from "../values/temporal.js";
 import { isObject, isOwnInLoop, kindOf, shallowCopy } from "../values/values.js";
 
 /** A larger value keeps its proxy, so that the cost of reading it does not depend on its size. */
@@ -56,7 +57,9 @@ export class RecordCopies {
     const kind = quickKindOf(value);
     if (kind === null) {
       this.#isImmutable = false;
-      return isReadOnlyDate(value) ? new Date(value.getTime()) : copyLeaf(this.#codec, value);
+      if (isReadOnlyDate(value)) return new Date(value.getTime());
+      // A frozen Temporal value cannot change, and sharing it spares a slow comparison afterwards.
+      return temporalTypeOf(value) !== null && Object.isFrozen(value) ? value : copyLeaf(this.#codec, value);
     }
     if (Object.isExtensible(value)) return TOO_LARGE;
     if (kind === "object") return this.#copyObject(value as Fields);
@@ -96,7 +99,8 @@ function isUnchanged(copy: unknown, original: unknown): boolean {
   if (kind === "object") return hasSameFields(copy as Fields, original as Fields);
   if (isReadOnlyDate(original)) return copy instanceof Date && Object.is(copy.getTime(), original.getTime());
   // The instances of a custom codec cannot be compared.
-  if (kind === null) return !(original instanceof Uint8Array) || isSameLeaf(copy, original);
+  if (kind === null && !(original instanceof Uint8Array) && temporalTypeOf(original) === null) return true;
+  if (kind === null) return copy === original || isSameLeaf(copy, original);
   if (kindOf(copy) !== kind) return false;
   const [after, before] = [membersOf(copy), membersOf(original)];
   return after.length === before.length && before.every((member, index) => isUnchanged(after[index], member));

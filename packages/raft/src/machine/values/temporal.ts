@@ -31,7 +31,7 @@ const DURATION_FIELDS = [
   "nanoseconds",
 ] as const;
 const ISO_DATE = /^([+-]?\d+)-(\d\d)-(\d\d)\[u-ca=(.+)\]$/;
-const ZONED = /^(.+Z)\[(.+)\]\[u-ca=(.+)\]$/;
+const ZONED = /^([^[]+Z)\[([^\]]+)\]\[u-ca=([^\]]+)\]$/;
 
 const asString = (name: "Instant" | "PlainDate" | "PlainDateTime" | "PlainTime"): Format => ({
   write: (value: { toString(): string }) => value.toString(),
@@ -118,12 +118,17 @@ export function temporalText(leaf: object): string {
 export function temporalFrom(type: string, text: string): object {
   const temporal = namespace();
   if (temporal === undefined)
-    throw new Error(`the data contains a ${type}, but this runtime has no Temporal: run it on one that has, such as Node.js 26`);
+    throw new Error(
+      `the data contains a ${type}, but this runtime has no Temporal: use Node.js 26 or later, or install a polyfill as the global Temporal`,
+    );
   try {
     return FORMATS[nameIn(type) as Name].read(text, temporal);
   } catch (cause) {
     const value = `${type} ${JSON.stringify(text.slice(0, 120))}`;
-    throw new RangeError(`this runtime cannot create the ${value}: if it lacks that time zone or calendar, update it`, { cause });
+    throw new RangeError(
+      `this runtime cannot create the ${value}: if its time zone or calendar is unknown here, update the runtime`,
+      { cause },
+    );
   }
 }
 
@@ -139,7 +144,7 @@ export function describeTemporal(leaf: object): string | null {
 export type TemporalGate = () => string | null;
 
 export const UNTIL_UPGRADED =
-  "Temporal values need every member or host to run a Quorate release after 0.14.0, so finish the upgrade, and start any that are down";
+  "Temporal values need every member or host to run a Quorate release after 0.14.0, so finish the upgrade, and start every member or host that is down";
 
 let gate: TemporalGate | null = null;
 

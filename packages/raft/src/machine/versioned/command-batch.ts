@@ -1,8 +1,7 @@
 /** Runs the commands and timers of one batch. Each gets exactly one slot, even if it fails. */
 
 import { invariant } from "../../core/invariants.js";
-import type { PathRecord } from "../../runtime/api/executor.js";
-import { type Entries, type LeaderContext, PLAIN_SLOT, type Slot } from "../../runtime/api/executor.js";
+import { type Entries, type LeaderContext, type PathRecord, PLAIN_SLOT, type Slot } from "../../runtime/api/executor.js";
 import { NO_LIMIT, type Overrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import type { Command } from "../../runtime/api/typed-call.js";
 import type { PayloadArena } from "../../runtime/log/record.js";

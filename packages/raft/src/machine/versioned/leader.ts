@@ -7,8 +7,13 @@
 
 import { invariant } from "../../core/invariants.js";
 import { WarningLimiter } from "../../platform/log/warning-limiter.js";
-import type { PathRecord } from "../../runtime/api/executor.js";
-import { type Batch, type LeaderContext, type MachineLeader, pendingMigration } from "../../runtime/api/executor.js";
+import {
+  type Batch,
+  type LeaderContext,
+  type MachineLeader,
+  type PathRecord,
+  pendingMigration,
+} from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
 import type { Change } from "../values/change.js";

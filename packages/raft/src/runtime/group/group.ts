@@ -249,7 +249,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     const isNeeded = this.number === GROUP ? this.#host?.needsFormat4(memberOf(peer)) : undefined;
     if (!(isNeeded ?? this.executor?.hasFormat4 === true)) return null;
     const name = printable(peer.name);
-    return `${name} runs release 0.14.0 (peer protocol ${peer.version}), which cannot read what this cluster's defineMachine state machines store since their upgrade: upgrade Quorate on ${name}`;
+    return `${name} runs release 0.14.0 (peer protocol ${peer.version}), which cannot read the newer format of this cluster's defineMachine data: upgrade Quorate on ${name}`;
   }
 
   hasPeerWithout(feature: Feature): boolean {

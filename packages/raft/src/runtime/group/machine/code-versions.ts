@@ -117,6 +117,10 @@ export class CodeVersions {
     return paths !== null && this.hasQuorumFor(version, paths);
   }
 
+  hasOtherPaths(member: MemberId, version: number): boolean {
+    return this.#conflictOf(member, version) !== null;
+  }
+
   get hasConflicts(): boolean {
     return (this.#conflicts?.size ?? 0) > 0;
   }
