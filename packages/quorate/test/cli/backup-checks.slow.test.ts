@@ -15,7 +15,7 @@ const INSIDE = "is inside the data directory";
 const counterOf = (version: number) =>
   defineMachine({
     version,
-    migrations: version === 1 ? {} : { 2: null },
+    migrations: Object.fromEntries([2, 3].filter((step) => step <= version).map((step) => [step, null])),
     initial: { count: 0 },
     commands: { add: (state) => ++state.count },
   });
