@@ -7,11 +7,14 @@ const within = (folder, stems) => stems.split(" ").map((stem) => `${folder}/${st
 export const RELEASE_ONLY = [
   ...within("packages/raft/test/check", "budget"),
   ...within("packages/raft/test/e2e", "drills fifty-starts sigstop user-code"),
-  ...within("packages/raft/test/machine", "isolation retained-memory"),
+  ...within("packages/raft/test/machine", "isolation retained-memory test-machine"),
   ...within("packages/raft/test/platform", "small-heap versioned-machine"),
   ...within("packages/raft/test/runtime", "log-trimming"),
   ...within("packages/raft/test/runtime/host", "calming footprint leader-balancer live-hosts log-budget other-names"),
-  ...within("packages/raft/test/runtime/host", "overload routes tombstones"),
+  ...within(
+    "packages/raft/test/runtime/host",
+    "closed-groups departures/releases overload placement/retire removal routes tombstones",
+  ),
   // The other files of this simulation are its sample.
   ...within("packages/raft/test/sim/slow", "overload within-capacity"),
   ...within("packages/raft/test/testing", "abandoned"),

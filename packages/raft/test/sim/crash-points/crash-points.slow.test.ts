@@ -9,6 +9,7 @@
  * every offset, and also kills the process after every operation. For complete nodes, which use the same files, the offsets are
  * still sampled.
  */
+import { seedCount } from "@quorate/test-support";
 import { describe, expect, test } from "vitest";
 import { NO_TIMEOUT } from "../no-timeout.js";
 import {
@@ -31,11 +32,11 @@ const isLong = process.env["CRASH_SEEDS"] !== undefined;
 /** The log, the identity and the snapshots alone. */
 const FILES: CrashPlan = isLong
   ? { tears: Number.POSITIVE_INFINITY, secondCrashEvery: 29, secondTears: 4, killEvery: 1 }
-  : { tears: 6, secondCrashEvery: 60, secondTears: 1, killEvery: 11 };
+  : { tears: seedCount(6), secondCrashEvery: 60, secondTears: 1, killEvery: 11 };
 /** Whole nodes, which take longer to start. */
 const NODES: CrashPlan = isLong
   ? { tears: 24, secondCrashEvery: 199, secondTears: 0, killEvery: 1 }
-  : { tears: 2, secondCrashEvery: 500, secondTears: 0, killEvery: 29 };
+  : { tears: seedCount(2), secondCrashEvery: 500, secondTears: 0, killEvery: 29 };
 
 /** Runs a case, prints how much was checked, and throws the first error. */
 function expectNoError<Expected, Found>(of: CrashCase<Expected, Found>, how: CrashPlan): CrashReport {
