@@ -365,7 +365,13 @@ it("a leader refuses the commands of a follower that it is removing, but not a d
 describe("during a deploy", () => {
   it("a host with outdated code routes to one that can serve, and does not call its replica local", async () => {
     const v2 = define({ version: 2, migrations: { 2: null } });
-    const world = new Shops({ each: (host) => (host === "a" ? { stateMachine: v2 as never, priority: 9 } : {}) });
+    let outdated = "";
+    const world = new Shops({ each: (host) => (host === outdated ? {} : { stateMachine: v2 as never }) });
+    expect(await world.settled(world.shop("a").count())).toBe(0);
+    outdated = "b";
+    world.kill("b");
+    world.start("b");
+    world.run(5000);
     expect(await world.settled(world.shop("b").order("anvil"))).toBe(1);
     expect(await world.settled(world.shop("b").count())).toBe(1);
     expect(await world.settled(world.api("b").locate("g0"))).toEqual({ voters: ["a", "b", "c"], local: false });
