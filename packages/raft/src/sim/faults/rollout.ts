@@ -114,9 +114,12 @@ export class Rollout<Machine extends StateMachine> {
       if (allowed === 0) continue;
       const warnings = (): readonly string[] =>
         cluster.members.flatMap(({ instance }) => instance?.host.running?.execution?.leader?.warnings() ?? []);
+      // A node that already has a later definition waits for a migration that only the next step of the deploy allows.
+      const waitsForThis = (executor: Executor | null): boolean => isAhead(executor) && (executor?.nextMigration ?? 0) <= allowed;
       waitFor(
         () => [`the migration to version ${allowed}`, ...warnings()].join("; "),
-        () => isSettled() && (this.#haveVersion(allowed) || (this.#lacksMember && !this.#members.map(executorOn).some(isAhead))),
+        () =>
+          isSettled() && (this.#haveVersion(allowed) || (this.#lacksMember && !this.#members.map(executorOn).some(waitsForThis))),
       );
     }
   }
