@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "@quorate/test-support";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { type DefinedMachine, defineMachine, openRaftNode, restoreDirectory, writeBackupFile } from "../../src/index.js";
 import type { VersionedMachine } from "../../src/machine/versioned/machine.js";
 import { LocalLeader, restored } from "../machine/local.js";
@@ -64,6 +64,18 @@ test("a definition with a pending migration finds the state at its stored versio
   const next = wallet(0, { version: 2, migrations: { 2: (state: State) => state.balances.clear() } });
   await restore(({ state }) => sizes.push(state.balances.size), next);
   expect(sizes).toEqual([4]);
+});
+
+test("a definition that lacks a step is refused before the change, and writes nothing", async () => {
+  const { target, restore } = await backedUp(3);
+  const change = vi.fn<() => void>();
+  await expect(restore(change, wallet(0, { version: 3, migrations: { 3: null } }))).rejects.toMatchObject({
+    name: "Refusal",
+    message: expect.stringContaining("migrations lacks step 2: add or restore that migration, or declare `2: null`"),
+  });
+  expect([change.mock.calls.length, existsSync(target)]).toEqual([0, false]);
+  await restore(change, wallet(0, { version: 3, migrations: { 2: null, 3: null } }));
+  expect(change).toHaveBeenCalledOnce();
 });
 
 test("a change that cannot be stored, or is asynchronous, is refused and writes nothing", async () => {

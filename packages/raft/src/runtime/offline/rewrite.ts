@@ -3,7 +3,7 @@
  * member then receives the same bytes, and a version that does not know the change cannot skip it.
  */
 import { EMPTY_BYTES } from "../../core/types.js";
-import { executorOf } from "../api/executor.js";
+import { type Executor, executorOf } from "../api/executor.js";
 import { checkFactory, createMachine } from "../api/machine-factory.js";
 import { Refusal } from "../api/refusal.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -37,10 +37,17 @@ const ENTRIES_PER_BATCH = 1024;
 export function* rewritten(state: SourceState, rewrite: StateRewrite | undefined): Task<SourceState> {
   if (rewrite === undefined) return state;
   const { machine, host } = yield* replayed(state, rewrite.stateMachine);
+  refuseMissingStep(executorOf(machine));
   const executor = executorOf(machine) as Partial<Rewritable> | undefined;
   if (executor?.rewrite === undefined) rewrite.change(machine);
   else executor.rewrite(() => rewrite.change(machine));
   return { ...state, replacement: host.freeze() };
+}
+
+/** No node with this code could serve the new directory. Other key paths are left to the node, because `change` may supply them. */
+function refuseMissingStep(executor: Executor | null | undefined): void {
+  if (executor?.isUnfit === true && Math.max(1, executor.status().stateVersion) < (executor.oldestVersion ?? 1))
+    throw new Refusal(`stateMachine cannot run on this data, because ${executor.refusal}. Nothing was changed`);
 }
 
 /** Replays `state` into a new in-memory state machine. */
