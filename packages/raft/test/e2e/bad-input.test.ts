@@ -158,7 +158,7 @@ test("a directory in a newer format is rejected", async () => {
     const error = await refused({});
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S+[\\/]data has format 7, but this version supports formats up to 4: start it with the version that wrote it, or a newer one\. Nothing was changed$/,
+      /^\S+[\\/]data has format 7, but this version supports formats up to 5: start it with the version that wrote it, or a newer one\. Nothing was changed$/,
     );
   });
 });

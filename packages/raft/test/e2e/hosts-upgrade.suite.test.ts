@@ -361,6 +361,13 @@ test.skipIf(OLD_PROGRAM === undefined)(
     await expectObjects("new");
 
     await roll(current, NAMES.slice(1));
+    await until(
+      () => readFileSync(`${folder}/a/identity`).readUInt16LE(4) === 5,
+      () => "host a has not marked its directory",
+    );
+    await expect(deploy("a", old, { cluster })).rejects.toThrow("has format 5, but this version supports formats up to 4");
+    await deploy("a", current, { cluster });
+    await expectObjects("a");
   },
   300_000,
 );

@@ -3,7 +3,15 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { defineMachine, type RaftNode } from "../../src/index.js";
 import type { Applied } from "../../src/machine/versioned/applied.js";
 import { executorOf } from "../../src/runtime/api/executor.js";
+import { Group } from "../../src/runtime/group/group.js";
+import { submitProposal } from "../../src/runtime/group/requests.js";
+import { GroupCensus } from "../../src/runtime/host/common/group-census.js";
 import { HostProtocol } from "../../src/runtime/host/common/host-protocol.js";
+import { listOf, started } from "../../src/runtime/host/common/host-view.js";
+import { encodeProtocol, GroupList } from "../../src/runtime/host/list/group-list.js";
+import { HOST_MARK, type Identity, PROTOCOL_MARK, readIdentity } from "../../src/runtime/process/identity.js";
+import { TransportEvents } from "../../src/runtime/process/transport-events.js";
+import { runTask, type Task } from "../../src/runtime/task.js";
 import { Endpoint } from "../../src/sim/ports/virtual-endpoint.js";
 import { createTestCluster } from "../../src/testing/test-cluster.js";
 import { Fleet } from "../runtime/host/fleet.js";
@@ -49,7 +57,16 @@ function oldMembers(...names: string[]): Set<string> {
     const hello = original.call(this);
     return hello !== undefined && old.has(hello.name) ? { ...hello, version: 15 } : hello;
   });
-  onTestFinished(() => spy.mockRestore());
+  // A connection has the lower version at both ends. Otherwise the old member would find that all hosts have been upgraded.
+  const opened = Reflect.get(TransportEvents.prototype, "opened");
+  const ownEnd = vi.spyOn(TransportEvents.prototype, "opened");
+  ownEnd.mockImplementation(function (this: TransportEvents, name, channel, hello) {
+    opened.call(this, name, channel, old.has(this.hello().name) ? { ...hello, version: 15 } : hello);
+  });
+  onTestFinished(() => {
+    spy.mockRestore();
+    ownEnd.mockRestore();
+  });
   return old;
 }
 
@@ -175,18 +192,89 @@ describe("a process of release 0.14.0", () => {
   });
 
   test("does not become a voter of a group with entry format 4, even if it is connected", async () => {
-    const old = oldMembers();
-    const { fleet, create, deploy } = start({});
+    oldMembers("c");
+    const { fleet, create } = start({});
+    // The group gets the format without an agreement of the hosts, like one that was restored in the middle of an upgrade.
+    const allSupport = vi.spyOn(Group.prototype, "allSupport").mockReturnValue(true);
+    onTestFinished(() => allSupport.mockRestore());
     await create("a", "g", ["a"]);
-    // A host that restarts meanwhile has not seen the agreement, and accepts the connection.
+    allSupport.mockRestore();
     fleet.close("c");
-    await deploy("a", correct);
-    old.add("c");
     fleet.start("c");
     await fleet.pass(3000);
+    expect(fleet.at("c").host.root.leader()).not.toBeNull();
     const node = fleet.api("a").group("g") as RaftNode;
     const adding = node.membership.add({ name: "c", address: fleet.at("c").address }, { timeoutMs: 5000, force: true });
     await expect(fleet.settled(adding)).rejects.toThrow(REMEDY);
+  });
+});
+
+describe("the hosts' agreement on protocol 16", () => {
+  const listOn = (fleet: Fleet, host: string) => listOf(started(fleet.at(host).host.root));
+  const markOn = (fleet: Fleet, host: string) =>
+    fleet.result<Identity>((done) => runTask(() => readIdentity(fleet.at(host).virtualDisk.mount()) as Task<Identity>, done))
+      .mark;
+  const peersOf = (fleet: Fleet, host: string) => fleet.at(host).host.root.hostProcess.peers.connected.map(({ name }) => name);
+
+  test("survives restarts while a host is down, so a new object accepts a Temporal value", async () => {
+    const commands = { add: (state: { times: unknown[] }, at: Temporal.Instant) => state.times.push(at) };
+    const clock = defineMachine({ version: 1, initial: { times: [] as unknown[] }, commands });
+    const fleet = new Fleet("abc", 0, { options: { objects: { clock } } });
+    for (const host of "abc") fleet.kill(host);
+    for (const host of "ab") fleet.start(host);
+    await fleet.pass(3000);
+    const objects = Reflect.get(fleet.api("a").objects, "clock") as (name: string) => { add(at: unknown): Promise<number> };
+    expect(await fleet.settled(objects("new").add(new Temporal.Instant(0n)))).toBe(1);
+    for (const host of "ab") fleet.kill(host);
+    expect(Array.from("abc", (host) => markOn(fleet, host))).toEqual([PROTOCOL_MARK, PROTOCOL_MARK, PROTOCOL_MARK]);
+  });
+
+  test("is recorded only after the last upgrade, and is part of the list's snapshot", async () => {
+    const old = oldMembers("c");
+    const { fleet, create, deploy } = start({});
+    await create("b", "g", ["b"]);
+    expect(listOn(fleet, "a").protocol).toBe(0);
+    old.clear();
+    await deploy("c", correct);
+    const copy = new GroupList();
+    for (const chunk of listOn(fleet, "a").snapshot()) copy.restore(chunk);
+    expect([copy.protocol, copy.size]).toEqual([16, 1]);
+  });
+
+  test("is not recorded for byte-level machines, whose hosts can still be rolled back", async () => {
+    const old = oldMembers();
+    const fleet = new Fleet("abc", 1);
+    fleet.close("c");
+    expect([listOn(fleet, "a").protocol, markOn(fleet, "c")]).toEqual([0, HOST_MARK]);
+    old.add("c");
+    fleet.start("c");
+    await fleet.pass(3000);
+    fleet.write("c", "g0", 7);
+    expect(fleet.read("c", "g0")).toEqual([7]);
+  });
+
+  test("makes a host without a replica refuse release 0.14.0, even after a restart", async () => {
+    const old = oldMembers();
+    const { fleet, create, deploy } = start({});
+    fleet.close("c");
+    await fleet.pass(3000);
+    await create("a", "g", ["a"]);
+    await deploy("b", correct);
+    old.add("c");
+    fleet.start("c");
+    await fleet.pass(3000);
+    expect([peersOf(fleet, "b"), peersOf(fleet, "c")]).toEqual([["a"], []]);
+    expect(fleet.at("c").host.root.hostProcess.peers.dialFailureAt(fleet.at("b").address)).toContain(REMEDY);
+  });
+
+  test("disconnects a host of release 0.14.0 that has connected before the record was applied", async () => {
+    oldMembers("c");
+    const { fleet } = start({});
+    expect(peersOf(fleet, "a").sort()).toEqual(["b", "c"]);
+    // A proposal can be delayed until after a rollback.
+    fleet.result((done) => submitProposal(fleet.at("a").host.root, encodeProtocol(16), 5000, done));
+    await fleet.pass(3000);
+    expect([peersOf(fleet, "a"), peersOf(fleet, "b")]).toEqual([["b"], ["a"]]);
   });
 });
 
@@ -194,11 +282,17 @@ test("hosts agree on a protocol only by a current configuration, and only until 
   const catchUp = { hasCaughtUp: false };
   const versions = new Map([["b", 16]]);
   const raft = { id: "a", configuration: { members: [{ id: "a" }, { id: "b" }] } };
-  const peers = { helloOf: (id: string) => (versions.has(id) ? { version: versions.get(id) } : null) };
-  const protocol = new HostProtocol({ running: { raft, catchUp }, hostProcess: { peers } } as never);
+  const peers = {
+    helloOf: (id: string) => (versions.has(id) ? { version: versions.get(id) } : null),
+  };
+  const root = { running: { raft, catchUp, runner: { machine: new GroupList() } } };
+  const protocol = new HostProtocol(
+    { root, census: new GroupCensus(), kinds: new Map() } as never,
+    { directory: null, peers } as never,
+  );
   function versionAfter(spoken: number): number {
     versions.set("b", spoken);
-    protocol.tick();
+    protocol.review();
     versions.clear();
     return protocol.version;
   }

@@ -12,7 +12,7 @@
 
 import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
-import type { Index, MemberId, Micros } from "../../core/types.js";
+import type { Index, Micros } from "../../core/types.js";
 import { asOpeningError } from "../api/given-options.js";
 import type { NodeEvent } from "../api/node.js";
 import { DAY_MS } from "../api/node-call-options.js";
@@ -29,7 +29,6 @@ import type { Directory } from "../process/data-directory.js";
 import type { Exchange } from "../process/exchange.js";
 import { type HostParts, ProcessResources } from "../process/process-resources.js";
 import { OneByOne, perform, runTask, type Task, together } from "../task.js";
-import { supports } from "../wire/features.js";
 import type { GroupReport } from "../wire/host-notes.js";
 import { BackupCalls } from "./backups/backup-calls.js";
 import { jobsOf } from "./backups/jobs.js";
@@ -164,7 +163,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.exchange = exchange;
     const directory = (): Directory | null => this.#process.directory;
     this.#formatNotices = new FormatNotices(root);
-    this.#protocol = new HostProtocol(root);
+    this.#protocol = new HostProtocol(this, this.#process);
     const phases = this.#phases;
     const fence = new RemovalFence(disk);
     const local = new LocalGroups({
@@ -228,7 +227,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     });
     this.rebuilds = new RebuildCalls({ root, exchange });
     this.#warnings = new HostWarnings(this);
-    this.#kindGuard = new KindGuard(this, { disk, local, directory });
+    this.#kindGuard = new KindGuard(this, { disk, local, directory, exchange });
   }
 
   /** Null until group 0 has started. The other parts exist before, because a program can already make calls that wait for it. */
@@ -263,8 +262,9 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       onStrayMessage: (group, summoner) => this.#reconciler.onMessageFor(group, summoner),
       cannotRun: (group) => this.startFailureOf(group) !== null,
       onConnected: (name) => {
-        this.#protocol.tick();
+        this.#protocol.review();
         this.#formatNotices.announceTo(name);
+        this.#kindGuard.notices.announceTo(name);
         this.#confirmations.announceTo(name);
         this.placer.announcements.connected(name);
       },
@@ -293,24 +293,12 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfHost() : [])],
       obstacleToStart: (kind) => this.census.obstacleToStart(kind),
       commonProtocol: () => this.#protocol.version,
-      needsFormat4: (peer) => this.#needsFormat4(peer),
+      needsFormat4: (peer) => this.#protocol.needsFormat4(peer),
       tombstoneOf: (group) => this.#local.tombstones.get(group) ?? null,
       get reasonToKeepData() {
         return warnings().reasonToKeepData;
       },
     };
-  }
-
-  /**
-   * Whether a peer must be able to read entry format 4 to connect. A member is refused only if the hosts have agreed on that format, and
-   * a replica here uses it, because a group that was restored in the middle of an upgrade must not partition the older hosts.
-   */
-  #needsFormat4(peer: MemberId): boolean {
-    const executors = [...this.census.present].flatMap(({ executor }) => executor ?? []);
-    const isUsed = executors.some(({ hasFormat4 }) => hasFormat4 === true);
-    const isAgreed = supports(this.#protocol, "entryFormat4");
-    if (this.root.running?.raft.configuration.members.some(({ id }) => id === peer) === true) return isUsed && isAgreed;
-    return isUsed || (isAgreed && executors.length + this.kinds.size > 0);
   }
 
   #warningsOfHost(): readonly string[] {
@@ -332,6 +320,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   #afterTurn(group: Group): void {
     this.routing.review(group);
     if (group === this.root) {
+      this.#protocol.review();
+      this.#kindGuard.review();
       this.#reconciler.review();
       return this.#removals.review();
     }
@@ -345,7 +335,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.routing.tick();
     if (this.#local.isClosed) return;
     this.#formatNotices.tick();
-    this.#protocol.tick();
+    this.#protocol.review();
+    this.#kindGuard.tick();
     this.placer.tick();
     const started = this.#started;
     if (started === null) return this.#readiness?.tick();

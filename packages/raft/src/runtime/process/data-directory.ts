@@ -26,7 +26,7 @@ import { asError, OneByOne, perform, runTask, type Task, together } from "../tas
 import { checkNotBlocked } from "./block.js";
 import { adviceOnForeign } from "./foreign-directory.js";
 import { folderOf, snapshotFolderOf } from "./group-folders.js";
-import { HOST_MARK, type Identity, readIdentity, writeIdentity } from "./identity.js";
+import { HOST_MARK, type Identity, PROTOCOL_MARK, readIdentity, writeIdentity } from "./identity.js";
 
 export interface DirectoryOptions extends Omit<Ports, "transport">, Pick<LogOptions, "onPinned" | "passes"> {
   /** The incarnation that the directory must have. By default, a new directory gets a random one. */
@@ -96,6 +96,10 @@ export interface Directory {
   unclaimed(): readonly number[];
   /** Permanently drops a group from the log. The caller must remove the group's files first. */
   forgetGroup(group: number): void;
+  /** Whether the identity file durably has `PROTOCOL_MARK`. */
+  readonly hasProtocolMark: boolean;
+  /** The first group must not have stopped. */
+  writeProtocolMark(done: (error: Error | null) => void): void;
   readonly logPurge: LogPurge;
   /** Closing the directory waits for `body`. The first group must not have stopped. */
   whileLocked(body: () => Task<void>): Task<void>;
@@ -243,7 +247,8 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: FindO
   // The record of this node's membership may have become durable before the log did.
   const isDecided = hasHistory || owner.joined?.takenInAt != null;
   const joined = isDecided ? owner.joined : joins ? { takenInAt: null } : null;
-  const identity: Identity = { ...owner, ...(others !== undefined && { mark: HOST_MARK }), joined, boot: owner.boot + 1 };
+  const needsMark = others !== undefined && (owner.mark ?? 0) < HOST_MARK;
+  const identity: Identity = { ...owner, ...(needsMark && { mark: HOST_MARK }), joined, boot: owner.boot + 1 };
   try {
     yield* options.beforeBoot?.(identity.boot) ?? [];
     yield* writeIdentity(disk, identity);
@@ -262,6 +267,7 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
   const writes = new OneByOne();
   const nextRequestIds = new Map<number, number>();
   const { boot, founders, joined } = identity;
+  let hasProtocolMark = identity.mark === PROTOCOL_MARK;
   const note = (changed: Partial<Identity>, done: (error: Error | null) => void): void => {
     const next = { ...identity, ...changed };
     identity = next;
@@ -319,6 +325,14 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
           }),
       };
     },
+    get hasProtocolMark() {
+      return hasProtocolMark;
+    },
+    writeProtocolMark: (done) =>
+      note({ mark: PROTOCOL_MARK }, (error) => {
+        hasProtocolMark ||= error === null;
+        done(error);
+      }),
     logPurge: log.purge,
     whileLocked: (body) => perform((done) => writes.run(body, done)),
     refuses: (group) => refusals.has(group),

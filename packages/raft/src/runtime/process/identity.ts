@@ -8,7 +8,8 @@
  * owner block (owner-block.ts) followed by boot u64, record count u8, and for each record: name text, incarnation u64.
  *
  * A later format marks a host's directory, so that earlier releases refuse it. Each appends a byte, because the checksum does not cover
- * the format: 1 for format 3, which rules out releases up to 0.12.0, and 2 for format 4, which also rules out 0.13.0.
+ * the format: 1 for format 3, which rules out releases up to 0.12.0, 2 for format 4, which also rules out 0.13.0, and 3 for
+ * format 5, which also rules out 0.14.0.
  */
 import { ByteReader, type ByteWriter, DecodeError } from "../../core/bytes.js";
 import type { Index } from "../../core/types.js";
@@ -36,12 +37,14 @@ export interface Identity extends Owner {
   readonly founders: readonly FounderRecord[];
   /** Null unless the directory was created to join a cluster. */
   readonly joined: Joined | null;
-  /** Set once earlier releases must no longer open the directory: 1 rules out those up to 0.12.0, and 2 also 0.13.0. */
-  readonly mark?: 1 | 2;
+  /** Set once earlier releases must no longer open the directory: 1 rules out those up to 0.12.0, 2 also 0.13.0, and 3 also 0.14.0. */
+  readonly mark?: 1 | 2 | 3;
 }
 
-/** A host writes this mark whenever it starts. */
+/** A host has at least this mark once it has started. */
 export const HOST_MARK = 2;
+/** The group list has recorded that every host speaks peer protocol 16 (../host/common/host-protocol.ts). */
+export const PROTOCOL_MARK = 3;
 
 export const IDENTITY_PATH = "identity";
 const MAGIC = 0x44495551;
@@ -63,10 +66,10 @@ function encodeCopy({ boot, founders, joined, mark, ...owner }: Identity): Uint8
 }
 
 function decodeCopy(bytes: Uint8Array): Identity {
-  const { owner, added, format } = decodeOwnerBlock(bytes, MAGIC, "an identity file", FORMAT_VERSION + HOST_MARK);
+  const { owner, added, format } = decodeOwnerBlock(bytes, MAGIC, "an identity file", FORMAT_VERSION + PROTOCOL_MARK);
   const boot = added.u64();
   const records = initialMemberRecords.read(added);
-  const mark = (format - FORMAT_VERSION) as 0 | 1 | 2;
+  const mark = (format - FORMAT_VERSION) as 0 | 1 | 2 | 3;
   if (mark !== 0 && added.u8() !== mark) throw new DecodeError("has a damaged header");
   added.end();
   const founders = records.filter(({ name }) => name !== owner.name);

@@ -149,7 +149,17 @@ export class Peers {
 
   /** Updates the transport's peer list to exactly the peers that are needed. */
   renew(): void {
-    this.dialed = this.#dialTargets();
+    this.#dial(this.#dialTargets());
+  }
+
+  /** Closes the connections that were dialed under this name, so that the peer must pass another handshake. */
+  redial(name: string): void {
+    this.#dial(this.dialed.filter((peer) => peer.name !== name));
+    this.renewSoon();
+  }
+
+  #dial(targets: readonly PeerAddress[]): void {
+    this.dialed = targets;
     this.#atKnownAddress = new WeakSet();
     const names = new Set(this.dialed.map(({ name }) => name));
     const gone = [...this.#links.values()].filter(({ name }) => !names.has(name));

@@ -16,6 +16,10 @@ export const FEATURES = {
   entryFormat4: 16,
   /** The note `keyPaths` (group/machine/code-versions.ts). */
   keyPaths: 16,
+  /** The group list's record of the protocol version (host/common/host-protocol.ts). */
+  protocolRecord: 16,
+  /** The note `kindHistory` (host/objects/kind-guard.ts). */
+  kindHistory: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -25,6 +25,10 @@ import {
 import { MAX_MEMBER_ID_BYTES } from "./messages.js";
 import { MAX_FAILURE_CHARACTERS, TOMBSTONE } from "./notes.js";
 
+/** A rollback to an even earlier set of kinds counts as a new deploy. */
+export const MAX_KIND_HISTORY = 8;
+const MAX_KINDS = 65_536;
+
 export const MAX_STUCK_GROUPS = 10;
 export const MAX_REASON_CHARACTERS = 300;
 export const MAX_REPORTS = 100;
@@ -126,6 +130,10 @@ export const HOST_NOTES = {
 
   /** The sender's directory has the format of release 0.14.0. Only release 0.14.0 acts on it (host/common/format-notices.ts). */
   currentFormat: note(100, {}),
+  /** The kinds of object of the sender's recent starts, latest first (host/objects/kind-rules.ts). */
+  kindHistory: note(103, {
+    starts: listOf(listOf(text(MAX_GROUP_NAME_BYTES), MAX_KINDS, "kinds"), MAX_KIND_HISTORY, "sets of kinds"),
+  }),
 
   /** Asks a host that is about to be removed to report not ready (host/departures/lame-duck.ts). */
   leave: note(101, {}),

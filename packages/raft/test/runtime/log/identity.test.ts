@@ -84,5 +84,5 @@ test("the identity is replaced atomically: its content is synced, the file is re
 test("an identity in another format is rejected with a remedy", () => {
   const disk = written();
   for (const copy of [0, COPY_BYTES]) disk.bytesOf("identity")[copy + 4] = 9;
-  expect(found(disk)).toMatch(/has format 9, but this version supports formats up to 4: start it with the version that wrote it/);
+  expect(found(disk)).toMatch(/has format 9, but this version supports formats up to 5: start it with the version that wrote it/);
 });

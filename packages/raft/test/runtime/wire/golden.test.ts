@@ -262,6 +262,7 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
     encodeNote(2, { kind: "keyPaths", records: [{ version: 3, paths: "state:n" }] }),
     "59020000000103000000070073746174653a6e",
   ],
+  ["kindHistory", encodeNote(0, { kind: "kindHistory", starts: [["a"], []] }), "6700000000020100000001006100000000"],
   ["replicaClosing", encodeNote(2, { kind: "replicaClosing" }), "5402000000"],
   [
     "migrationFailed",

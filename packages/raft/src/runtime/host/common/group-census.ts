@@ -54,6 +54,8 @@ export class GroupCensus {
   readonly commands = new CommandCounts();
   /** The running replicas that list each voter. */
   readonly byVoter = new Map<MemberId, Set<Group>>();
+  /** Set while this running host is known to have renamed a kind (../objects/kind-guard.ts). */
+  rename: { readonly added: readonly string[]; readonly reason: string } | null = null;
   readonly #entries = new Map<Group, Entry | null>();
 
   get size(): number {
@@ -65,6 +67,8 @@ export class GroupCensus {
    * code fits another group's record, the unfit replica is the exception, and must not block the whole kind.
    */
   obstacleToStart(kind: string | undefined): string | null {
+    if (kind !== undefined && this.rename?.added.includes(kind) === true)
+      return `this host starts no new group of this kind, because ${this.rename.reason}`;
     const group = this.unfit.values().find((each) => each.kind === kind);
     if (group === undefined || this.present.values().some((each) => each.kind === kind && each.executor?.fitsRecord === true))
       return null;

@@ -51,6 +51,8 @@ export class HostReadiness {
     const { root } = this.#host;
     if (root.isUp && this.#host.lameDuck.isLeaving) return "the host is being removed from the cluster";
     if (!root.readiness.isReady) return root.readiness.obstacle;
+    const { rename } = this.#host.census;
+    if (rename !== null) return `the host cannot serve, because ${rename.reason}`;
     const [unfit] = this.#host.census.unfit;
     if (unfit !== undefined && !this.#hasBeenReady) return `the host cannot serve, because ${describeUnfit(unfit)}`;
     if (this.#isMostlyBroken) return this.#describeBroken();
@@ -82,8 +84,9 @@ export class HostReadiness {
    */
   whenDecided(timeoutMs: number, done: () => void): void {
     const { clock, health, hasStopped, readiness } = this.#host.root;
-    const isFaulty =
-      hasStopped || health.stall !== null || (readiness.isReady && (this.#isMostlyBroken || this.#host.census.unfit.size > 0));
+    const { rename, unfit } = this.#host.census;
+    const hasWrongCode = this.#isMostlyBroken || unfit.size > 0 || rename !== null;
+    const isFaulty = hasStopped || health.stall !== null || (readiness.isReady && hasWrongCode);
     const hasTimeLeft = clock.now() < this.#startedAt + timeoutMs * 1000;
     if (this.obstacle === null || isFaulty || !hasTimeLeft) return done();
     clock.setTimer(clock.now() + POLL_MICROS, () => this.whenDecided(timeoutMs, done));

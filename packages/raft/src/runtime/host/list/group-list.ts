@@ -12,6 +12,7 @@
  * Commands: kind u8 (1 create, 2 remove at once, 4 begin to remove), and the name as text, or for create a record (`writeGroup`); kind u8
  * (3 place), and a `PlacementAt`; or kind u8 (5 free), and a u32 for each group. Result: outcome u8, group u32.
  * Kind 8 (mark) has a `RemovalMark`, and kind 9 (unmark) the index of one as a u64. In a snapshot, kind 8 has both.
+ * Kind 17 (protocol) has a peer protocol version u16.
  * Each snapshot chunk: the list's index u64, count u32, then for each group: group u32, and its record. Once a
  * placement has been recorded, the first chunk ends with a `PlacementAt`. A chunk of any other state has `SECTION` and the kind u8 of
  * the command that creates that state after the index, and exists only if there is such state. Kind 4 continues with count and groups.
@@ -38,6 +39,7 @@ const BEGIN_REMOVAL = 4;
 const FREE = 5;
 const MARK = 8;
 const UNMARK = 9;
+const PROTOCOL = 17;
 /** No chunk has this many groups. */
 const SECTION = 2 ** 32 - 1;
 const GROUPS_PER_CHUNK = 500;
@@ -99,6 +101,13 @@ export function encodeUnmark(index: Index): Uint8Array {
   const writer = new ByteWriter();
   writer.u8(UNMARK);
   writer.u64(index);
+  return writer.finish();
+}
+
+export function encodeProtocol(version: number): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(PROTOCOL);
+  writer.u16(version);
   return writer.finish();
 }
 
@@ -171,6 +180,8 @@ export class GroupList implements StateMachine {
   placement: Placement | null = null;
   /** The index at which `placement` last changed, or 0. */
   placementRevision: Index = 0;
+  /** The peer protocol version that every host must speak (../common/host-protocol.ts), or 0. It never falls. */
+  protocol = 0;
   /** By the index of their commands. */
   readonly marks = new Map<Index, RemovalMark>();
   readonly reservations = new Reservations({
@@ -315,6 +326,9 @@ export class GroupList implements StateMachine {
       case UNMARK:
         this.marks.delete(reader.u64());
         return encodeOutcome("recorded", 0);
+      case PROTOCOL:
+        this.protocol = Math.max(this.protocol, reader.u16());
+        return encodeOutcome("recorded", 0);
     }
     const reserved = this.reservations.execute(kind, index, reader);
     if (reserved === null) throw new DecodeError("has an unknown type");
@@ -390,6 +404,7 @@ export class GroupList implements StateMachine {
       placed: { revision: this.placementRevision, placement: this.placement },
       removing: [...this.#removing.values()],
       marks: [...this.marks],
+      protocol: this.protocol,
       reserved: this.reservations.sections(),
     });
   }
@@ -408,6 +423,7 @@ export class GroupList implements StateMachine {
   #restoreSection(kind: number, reader: ByteReader): void {
     if (kind === BEGIN_REMOVAL) for (const record of this.#readGroups(reader, reader.u32())) this.#addRemoving(record);
     else if (kind === MARK) this.marks.set(reader.u64(), removalMark.read(reader));
+    else if (kind === PROTOCOL) this.protocol = reader.u16();
     else if (!this.reservations.restoreSection(kind, reader)) throw new DecodeError("has an unknown section");
   }
 
@@ -423,12 +439,13 @@ interface Contents {
   readonly placed: PlacementAt;
   readonly removing: readonly GroupRecord[];
   readonly marks: readonly (readonly [Index, RemovalMark])[];
+  readonly protocol: number;
   /** Each starts with its kind. */
   readonly reserved: readonly Uint8Array[];
 }
 
 /** An empty list has one chunk too, which carries its index. */
-function* chunksOf({ knownThrough, groups, placed, marks, removing, reserved }: Contents): Iterable<Uint8Array> {
+function* chunksOf({ knownThrough, groups, placed, marks, protocol, removing, reserved }: Contents): Iterable<Uint8Array> {
   for (let from = 0; from === 0 || from < groups.length; from += GROUPS_PER_CHUNK) {
     const writer = new ByteWriter();
     writer.u64(knownThrough);
@@ -436,6 +453,7 @@ function* chunksOf({ knownThrough, groups, placed, marks, removing, reserved }: 
     if (from === 0 && placed.revision > 0) placementAt.write(writer, placed);
     yield writer.finish();
   }
+  if (protocol > 0) yield sectionOf(knownThrough, PROTOCOL, (writer) => writer.u16(protocol));
   for (const section of reserved) yield sectionOf(knownThrough, section[0] ?? 0, (writer) => writer.raw(section.subarray(1)));
   for (const [index, mark] of marks)
     yield sectionOf(knownThrough, MARK, (writer) => {

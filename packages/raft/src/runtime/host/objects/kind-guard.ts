@@ -1,59 +1,78 @@
 /**
- * Records a host's kinds in its directory, and refuses a start that renames one (kind-rules.ts).
+ * Keeps a host from serving with a renamed kind (kind-rules.ts). A host with a history of its kinds refuses to start.
  *
- * Release 0.14.0 ignores the file, and may change the kinds after a rollback. The file therefore has the boot counter of the start that
- * wrote it, and counts only if no other start has followed. It is written before the counter is raised, so that a start that is refused
- * or crashes does not invalidate it. A damaged file counts as missing, because no stored data depends on it.
- *
- * File: magic u32, format u16, length u32, crc32c u32, boot u64, then for each set of kinds: count u32, and the names as texts.
+ * A host without a history is judged by those of its peers, which it cannot wait for: a new host must run before it can be added. By
+ * then the cluster may need its vote, so it keeps running, but is not ready, and starts no group of an added kind. The verdict follows
+ * the list until group 0 has caught up. The host then adopts the peer's history, even one that refuses it, so that it can judge its own
+ * next start, and other new hosts, when that peer is gone.
  */
-import { ByteReader, decoding } from "../../../core/bytes.js";
-import { MAX_GROUP_NAME_BYTES } from "../../api/options.js";
-import { crc32c } from "../../crc32c.js";
+import { MAX_MEMBERS } from "../../../core/membership/configuration-codec.js";
+import type { MemberId, Micros } from "../../../core/types.js";
 import { submitRead } from "../../group/requests.js";
-import { encodeChecked, PREFIX_BYTES } from "../../log/checked-fields.js";
-import { ifThere, readWhole } from "../../log/read.js";
-import { replaceFile } from "../../log/replace-file.js";
 import type { Disk } from "../../ports.js";
 import type { Directory } from "../../process/data-directory.js";
-import { perform, type Task } from "../../task.js";
-import { type HostView, isRemoved, listOf } from "../common/host-view.js";
+import type { Exchange } from "../../process/exchange.js";
+import { perform, runTask, type Task } from "../../task.js";
+import { supports } from "../../wire/features.js";
+import { type HostView, isRemoved, listOf, RETRY_MICROS } from "../common/host-view.js";
+import { Notices } from "../common/notices.js";
 import { TIMEOUTS } from "../common/timeouts.js";
 import type { GroupRecord } from "../list/group-record.js";
-import { type KindHistory, refusalOf, replacementIn, withStart } from "./kind-rules.js";
+import { type KindHistory, refusalOf, replacementIn, verdictByPeers, withStart } from "./kind-rules.js";
+import { readHistory, writeHistory } from "./kinds-file.js";
 
-const FILE = "kinds";
-const MAGIC = 0x444e494b;
-const FORMAT = 1;
-
-type Host = Pick<HostView, "kinds" | "root" | "unstarted">;
+type Host = Pick<HostView, "census" | "kinds" | "root" | "unstarted">;
 
 interface Parts {
   readonly disk: Disk;
   readonly local: { readonly isStopped: boolean; readonly isListStale: boolean };
   readonly directory: () => Directory | null;
+  readonly exchange: Exchange;
 }
 
 export class KindGuard {
+  /** Tells the peers this host's history. */
+  readonly notices: Notices;
   readonly #host: Host;
   readonly #parts: Parts;
   readonly #kinds: ReadonlySet<string>;
   #history: KindHistory = [];
+  /** The histories of the peers. Null unless this host has started without one, and has yet to be accepted. */
+  #peers: Map<MemberId, KindHistory> | null = null;
   #boot = 0;
+  /** When to repeat a write that has failed. */
+  #retryAt: Micros = Number.POSITIVE_INFINITY;
 
   constructor(host: Host, parts: Parts) {
     this.#host = host;
     this.#parts = parts;
     this.#kinds = new Set(host.kinds.keys());
+    this.notices = new Notices(host.root, (peer) =>
+      this.#history.length > 0 && supports(peer, "kindHistory")
+        ? { kind: "kindHistory", starts: this.#history.map((kinds) => [...kinds]) }
+        : null,
+    );
+    parts.exchange.on("kindHistory", ({ starts }, from) => {
+      const peers = this.#peers;
+      if (peers === null || (peers.size >= MAX_MEMBERS && !peers.has(from))) return;
+      peers.set(
+        from,
+        Array.from(starts, (kinds) => new Set(kinds)),
+      );
+    });
   }
 
-  /** Records this start's kinds, unless `check` must decide on them. A host without kinds lets the file expire. */
+  /** Records this start's kinds, unless `check` or `review` must decide on them. A host without kinds lets the file expire. */
   *beforeBoot(boot: number): Task<void> {
     if (this.#kinds.size === 0) return;
     const { disk } = this.#parts;
     const history = yield* readHistory(disk, boot);
-    this.#history = replacementIn(history, this.#kinds) === null ? withStart(history, this.#kinds) : history;
     this.#boot = boot;
+    if (history.length === 0) {
+      this.#peers = new Map();
+      return;
+    }
+    this.#history = replacementIn(history, this.#kinds) === null ? withStart(history, this.#kinds) : history;
     yield* writeHistory(disk, boot, this.#history);
   }
 
@@ -63,16 +82,57 @@ export class KindGuard {
    */
   *check(): Task<void> {
     const replacement = replacementIn(this.#history, this.#kinds);
-    if (replacement === null) return;
+    if (replacement === null || this.#peers !== null) return;
     const { root } = this.#host;
-    const { disk, local, directory } = this.#parts;
     const timeoutMs = TIMEOUTS.listAtStart * root.options.electionTimeoutMs;
     yield* perform((done) => submitRead(root, "stale", undefined, () => done(null)));
     yield* perform((done) => submitRead(root, "linearizable", timeoutMs, () => done(null)));
     const refusal = refusalOf(replacement, this.#knownGroups());
     if (refusal !== null) throw refusal;
-    if (local.isStopped) return;
-    yield* directory()?.whileLocked(() => writeHistory(disk, this.#boot, withStart(this.#history, this.#kinds))) ?? [];
+    this.#adopt(withStart(this.#history, this.#kinds));
+    yield* this.#save();
+  }
+
+  /** Judges a host without a history. Called after each turn of group 0, before any new group is opened. */
+  review(): void {
+    if (this.#peers === null) return;
+    const { root, census } = this.#host;
+    const { history, rename } = verdictByPeers(this.#peers.values(), this.#kinds, () => this.#knownGroups());
+    census.rename = rename;
+    // The leader's history has arrived by then, because it precedes the entries.
+    if (root.running?.catchUp.hasCaughtUp !== true) return;
+    if (rename === null) this.#peers = null;
+    else if (this.#history.length > 0) return;
+    else root.warning(`this host is not ready, because ${rename.reason}`);
+    this.#adopt(rename === null ? withStart(history, this.#kinds) : history);
+    this.#saveSoon();
+  }
+
+  /** Called once per heartbeat interval. */
+  tick(): void {
+    this.review();
+    this.notices.tick();
+    if (this.#host.root.clock.now() >= this.#retryAt) this.#saveSoon();
+  }
+
+  #adopt(history: KindHistory): void {
+    this.#history = history;
+    this.notices.announceToAll();
+  }
+
+  *#save(): Task<void> {
+    const { disk, local, directory } = this.#parts;
+    if (!local.isStopped) yield* directory()?.whileLocked(() => writeHistory(disk, this.#boot, this.#history)) ?? [];
+  }
+
+  #saveSoon(): void {
+    this.#retryAt = Number.POSITIVE_INFINITY;
+    runTask(
+      () => this.#save(),
+      (error) => {
+        if (error !== null) this.#retryAt = this.#host.root.clock.now() + RETRY_MICROS;
+      },
+    );
   }
 
   /** The list also has the objects without a replica here, and the replicas of a dropped kind can be newer than the list. */
@@ -82,30 +142,4 @@ export class KindGuard {
     if (list !== "notStarted" && !this.#parts.local.isListStale) yield* list.groups;
     for (const record of unstarted) if (!isRemoved(root, record.group)) yield record;
   }
-}
-
-function* readHistory(disk: Disk, boot: number): Task<KindHistory> {
-  const bytes = yield* ifThere(readWhole(disk, FILE));
-  if (bytes === null) return [];
-  const decoded = decoding(() => {
-    const reader = new ByteReader(bytes);
-    if (reader.u32() !== MAGIC || reader.u16() !== FORMAT || reader.u32() !== bytes.length - PREFIX_BYTES) return [];
-    if (reader.u32() !== crc32c(bytes, PREFIX_BYTES, bytes.length) || reader.u64() < boot - 1) return [];
-    const history: Set<string>[] = [];
-    while (reader.remaining > 0)
-      history.push(new Set(Array.from({ length: reader.u32() }, () => reader.text(MAX_GROUP_NAME_BYTES))));
-    return history;
-  });
-  return decoded.ok ? decoded.value : [];
-}
-
-function writeHistory(disk: Disk, boot: number, history: KindHistory): Task<void> {
-  const content = encodeChecked(MAGIC, FORMAT, (fields) => {
-    fields.u64(boot);
-    for (const kinds of history) {
-      fields.u32(kinds.size);
-      for (const kind of kinds) fields.text(kind);
-    }
-  });
-  return replaceFile(disk, FILE, content);
 }

@@ -7,20 +7,20 @@
  * 2. A return to the kinds of an earlier start is a rollback, and is accepted.
  * 3. An added kind cannot be the new name of a dropped one if it has an older object. A host that has got a rename past these rules can
  *    therefore undo it.
- * 4. Without a previous start, everything is accepted. The objects alone prove nothing: a rollback leaves objects without a kind, and any
- *    kind can be without objects.
+ * 4. A host without a previous start is judged as if it were one of its peers. They differ during a deploy, so one history that accepts
+ *    the start is enough.
+ * 5. If no peer has a history either, everything is accepted. The objects alone prove nothing: a rollback leaves objects without a kind,
+ *    and any kind can be without objects.
  */
 import type { RaftError } from "../../api/errors.js";
 import { invalid, shown } from "../../api/given-options.js";
+import { MAX_KIND_HISTORY } from "../../wire/host-notes.js";
 import type { GroupRecord } from "../list/group-record.js";
 
 /** The kinds of a host's accepted starts, latest first, and without repetitions. */
 export type KindHistory = readonly ReadonlySet<string>[];
 
 type StoredObject = Pick<GroupRecord, "group" | "kind" | "name">;
-
-/** A rollback to an even earlier set of kinds counts as a new deploy. */
-const MAX_HISTORY = 8;
 
 export interface Replacement {
   readonly dropped: readonly string[];
@@ -49,9 +49,32 @@ export function refusalOf({ dropped, added }: Replacement, objects: Iterable<Sto
   );
 }
 
+export interface Verdict {
+  /** The history by which the start was judged. */
+  readonly history: KindHistory;
+  /** Null if the start is accepted. */
+  readonly rename: { readonly added: readonly string[]; readonly reason: string } | null;
+}
+
+/** Rules 4 and 5. `objects` is called only for a history whose kinds were replaced. */
+export function verdictByPeers(
+  histories: Iterable<KindHistory>,
+  kinds: ReadonlySet<string>,
+  objects: () => Iterable<StoredObject>,
+): Verdict {
+  let refused: Verdict | null = null;
+  for (const history of histories) {
+    const replacement = replacementIn(history, kinds);
+    const refusal = replacement && refusalOf(replacement, objects());
+    if (replacement === null || refusal === null) return { history, rename: null };
+    refused ??= { history, rename: { added: replacement.added, reason: refusal.message } };
+  }
+  return refused ?? { history: [], rename: null };
+}
+
 /** The history after an accepted start. */
 export function withStart(history: KindHistory, kinds: ReadonlySet<string>): KindHistory {
-  return [kinds, ...history.filter((earlier) => !isSame(earlier, kinds))].slice(0, MAX_HISTORY);
+  return [kinds, ...history.filter((earlier) => !isSame(earlier, kinds))].slice(0, MAX_KIND_HISTORY);
 }
 
 function isSame(one: ReadonlySet<string>, other: ReadonlySet<string>): boolean {

@@ -1,7 +1,8 @@
 /** Objects during a deploy, one scenario each. test/sim/groups/random-deploys.slow.test.ts combines them at random. */
 import { describe, expect, test } from "vitest";
-import { CommandError, defineMachine } from "../../../../src/index.js";
+import { CommandError, defineMachine, type RaftHost, type StateMachine } from "../../../../src/index.js";
 import type { ObjectKinds } from "../../../../src/runtime/api/object-kinds.js";
+import { type KindHistory, verdictByPeers } from "../../../../src/runtime/host/objects/kind-rules.js";
 import { createTestHosts } from "../../../../src/testing.js";
 import { ObjectHosts, org, user } from "./object-hosts.js";
 
@@ -30,10 +31,8 @@ describe("a first command through a canary", () => {
 });
 
 describe("a start with other kinds", () => {
-  const RENAMED = {
-    code: "invalidArgument",
-    message: expect.stringMatching(/drops the kind "user" and adds the kind "person", .*"user\/ada".* keep "user" as the key/),
-  };
+  const RENAME = /drops the kind "user" and adds the kind "person", .*"user\/ada".* keep "user" as the key/;
+  const RENAMED = { code: "invalidArgument", message: expect.stringMatching(RENAME) };
 
   /** The object user/ada exists. `deploy` returns the error of the start, or null. */
   async function start(names: string, options = {}) {
@@ -116,16 +115,57 @@ describe("a start with other kinds", () => {
     expect(deploy("a", { team: org, project: user })?.message).toContain('"org/acme"');
   });
 
-  test("on a new test host acknowledges nothing, can be undone, and does not make the others accept it", async () => {
-    await using cluster = await createTestHosts({ objects: { user } }, { seed: 1 });
+  test("is judged by the peers if the record is damaged", async () => {
+    const { world, deploy, objectsOn } = await start("abc");
+    world.close("c");
+    world.at("c").virtualDisk.damage("kinds", (bytes) => void bytes.fill(0xff, 14));
+    expect(deploy("c", { org, person: user })).toBeNull();
+    await world.pass(3000);
+    await expect(world.settled(objectsOn("c", "person")("ada").deliver("two"))).rejects.toThrow(RENAME);
+    // The refusal ends with its cause.
+    await world.settled(world.on("a").objects.user.remove("ada", { timeoutMs: 20_000 }));
+    await world.pass(1000);
+    expect(world.at("c").host.census.obstacleToStart("person")).toBeNull();
+  });
+
+  test("on new hosts creates no object even if they are a majority, and can be undone", async () => {
+    await using cluster = await createTestHosts({ objects: { user } }, { hosts: 2, seed: 1 });
     await cluster.host("a").objects.user("ada").deliver("one");
-    const { person } = (await cluster.add({ objects: { person: user } })).objects;
-    await expect(person("ada").deliver("two")).rejects.toMatchObject({ code: "timeout", outcome: "not-executed" });
-    expect(await person.list()).toEqual(["ada"]);
-    await expect(cluster.restart("a", { objects: { person: user } })).rejects.toMatchObject(RENAMED);
-    for (const id of "ad") {
-      const host = await cluster.restart(id, { objects: { user } });
-      expect(await host.objects.user("ada").inbox()).toEqual(["one"]);
+    for (let count = 0; count < 3; count += 1) await cluster.add({ objects: { person: user } });
+    const renamed = cluster.host("e") as unknown as RaftHost<StateMachine, { person: typeof user }>;
+    const refused = { code: "outdated", outcome: "not-executed", message: RENAMED.message };
+    await expect(renamed.objects.person("ada").deliver("two")).rejects.toMatchObject(refused);
+    expect(await renamed.objects.person.list()).toEqual([]);
+    renamed.readiness();
+    await cluster.advance(2000);
+    expect(renamed.readiness()).toEqual({ ready: false, reason: RENAMED.message });
+    for (const id of "acde") {
+      await expect(cluster.restart(id, { objects: { person: user } })).rejects.toMatchObject(RENAMED);
+      await cluster.restart(id, { objects: { user } });
     }
+    expect(await cluster.host("e").objects.user("ada").inbox()).toEqual(["one"]);
+  });
+
+  test("on a new host is accepted although a rollback has left objects without a kind", async () => {
+    await using cluster = await createTestHosts({ objects: { org, user, team: user } }, { hosts: 2, seed: 1 });
+    await cluster.host("a").objects.team("red").deliver("one");
+    for (const id of "ab") await cluster.restart(id, { objects: { org, user } });
+    const { project } = (await cluster.add({ objects: { org, user, project: user } })).objects;
+    await cluster.restart("a", { objects: { org, user, project: user } });
+    expect(await project("x").deliver("one")).toBe(1);
+  });
+
+  test("on a new host needs only one peer that accepts it, and counts a shard as objects", () => {
+    const historyOf = (...starts: string[]) => starts.map((kinds) => new Set(kinds.split(",")));
+    const shards = () => [{ group: 5, kind: "team", name: "/team/3/16" }];
+    const judge = (kinds: string, ...peers: KindHistory[]) => verdictByPeers(peers, new Set(kinds.split(",")), shards).rename;
+    const canary = historyOf("user,team", "user,org");
+    expect(judge("user,project", canary)).toEqual({
+      added: ["project"],
+      reason: expect.stringContaining('drops the kind "team"'),
+    });
+    expect(judge("user,project", canary, historyOf("user,org"))).toBeNull();
+    for (const kinds of ["user,org", "user", "user,team,project"]) expect(judge(kinds, canary)).toBeNull();
+    expect(judge("user,project")).toBeNull();
   });
 });
