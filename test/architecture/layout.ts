@@ -91,12 +91,12 @@ const CLIENT_PARTS: readonly Part[] = [
 ];
 
 const MACHINE_PARTS: readonly Part[] = [
-  ...["values", "drafts", "classic", "versioned", "api", "testing"].map((part, layer) => ({
+  ...["values", "drafts", "classic", "versioned", "shards", "api", "testing"].map((part, layer) => ({
     part,
     layer,
     files: new RegExp(`^${part}/`),
   })),
-  { part: "the entry point", layer: 6, files: /^index\.ts$/ },
+  { part: "the entry point", layer: 7, files: /^index\.ts$/ },
 ];
 
 const RUNTIME_PARTS: readonly Part[] = [

@@ -317,6 +317,8 @@ export interface HeapReading {
 
 /** Reads the JavaScript heap (see docs/guides/memory.md). */
 export interface HeapGauge {
+  /** The memory that the whole process may use, in bytes. */
+  readonly memoryLimit?: number;
   /** Returns null if the runtime has no reliable figures. */
   read(): HeapReading | null;
   /** Called when the node stops. */

@@ -2,7 +2,6 @@
 import { BACKGROUND, type Background } from "../machine/api/timing.js";
 import { atTime, TEST_STOPWATCH } from "../machine/testing/clock.js";
 import { interruptible } from "../runtime/api/interruptible.js";
-import type { KindPort } from "../runtime/facade/objects-api.js";
 import type { ApiWrappers, RaftHost } from "../runtime/facade/raft-host.js";
 import { type GroupRoute, QUERY, type RoutedQuery, routedQueryOf } from "../runtime/facade/route.js";
 import type { Query } from "../runtime/group/requests.js";
@@ -63,8 +62,8 @@ export function testHost(create: (wrappers: ApiWrappers) => RaftHost, owner: Own
   const { id, run, ended } = owner;
   // The cleanups of a hook run in turns of the host, which a crashed host no longer takes.
   const hooking =
-    (onReplica: KindPort["onReplica"]): KindPort["onReplica"] =>
-    (hook) => {
+    <Hook>(onReplica: (hook: Hook) => () => Promise<void>) =>
+    (hook: Hook) => {
       const remove = onReplica(hook);
       return () => run.call(Promise.race([remove(), ended]));
     };

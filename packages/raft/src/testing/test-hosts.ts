@@ -76,7 +76,8 @@ class HostCluster extends ScriptedCluster<HostProcess> implements TestHosts {
 
   async leader(group: string, options?: WaitOptions): Promise<TestHost> {
     readOption("the group", STRING, group);
-    const find = (): string | undefined => this.leaderOf(this.#coresOf((each) => each.inner.find(group)?.node));
+    const find = (): string | undefined =>
+      this.leaderOf(this.#coresOf((each) => each.inner.nodeOf(each.inner.knownHome({ name: group })?.group ?? -1)));
     return this.host(await this.wait(`no leader of the group ${JSON.stringify(group)} was found`, find, options));
   }
 

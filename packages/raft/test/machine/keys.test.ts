@@ -37,7 +37,7 @@ const tillOf = (limits = {}, more = {}) =>
     ...more,
   });
 const till = tillOf();
-const keysOf = (machine: unknown) => (machine as VersionedMachine<object>).keys;
+const keysOf = (machine: unknown) => (machine as VersionedMachine<object>).cell.keys;
 
 describe("a repetition", () => {
   test("returns the first result, and changes nothing", async () => {

@@ -155,7 +155,7 @@ describe("a long array", () => {
   });
   const start = () => new LocalLeader(journal, undefined, { members: () => [{ name: "b", code: null }] });
   const stored = ({ machine }: ReturnType<typeof start>) =>
-    ((machine as VersionedMachine<object>).tree.draftBase as { rows: unknown[] }).rows;
+    ((machine as VersionedMachine<object>).cell.tree.draftBase as { rows: unknown[] }).rows;
 
   test("is neither copied nor moved by push and shift, even between reads", async () => {
     const leader = start();

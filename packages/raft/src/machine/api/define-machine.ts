@@ -14,6 +14,7 @@ import { rejecting } from "../../runtime/facade/promised.js";
 import { routedQueryOf } from "../../runtime/facade/route.js";
 import { notExecuted } from "../../runtime/group/outcomes.js";
 import { checkState, finished } from "../drafts/stored-tree.js";
+import { Shard } from "../shards/shard.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
 import { TooLargeForHeap } from "../values/heap-meter.js";
@@ -145,9 +146,12 @@ export function defineMachine<
   const methods = { client, prepare, operation, watch: watchState, handle, admin, ...named };
   const kind: KindHooks = {
     create,
+    createShard: (budget) => Object.assign(new Shard(definition, budget), { [NAMED_CALLS]: table }),
+    lacksHeldInitial: versioning.initialVersion > versioning.allowed,
     isSuccess,
-    keyedRejection: (command, result) => (splitKey(command) === null ? null : decodeRejection(codec, result)),
-    bind: (port) => bindKind(methods, port),
+    hasKey: (command) => splitKey(command) !== null,
+    rejectionIn: (result) => decodeRejection(codec, result),
+    bind: (port) => bindKind({ ...methods, adminOf: (target, given, object) => createAdmin(target, codec, given, object) }, port),
   };
   return Object.assign(() => create(), methods, { [KIND]: kind }) as Definition;
 }

@@ -2,6 +2,7 @@
 // oxlint-disable typescript/no-explicit-any -- Each use gives its reason to the other linter.
 import type { AbortSignalLike, ProposeOptions, RaftNode, ReadOptions, Session } from "../../runtime/api/node.js";
 import type { KIND, KindHooks } from "../../runtime/api/object-kinds.js";
+import type { NamePage } from "../../runtime/facade/object-list.js";
 import type { GroupRoute, RouteOptions } from "../../runtime/facade/route.js";
 import type { MachineCodec } from "../values/codec.js";
 import type {
@@ -167,7 +168,7 @@ export interface ObjectKind<State, Commands, Events, Queries> {
   ): AsyncGenerator<CommandResult<Queries[Name]>, void>;
   /**
    * Handles the events of all objects of this kind, at least once each. Call it on every host: an object's handlers run on the host
-   * that leads it. The options apply to each object separately.
+   * that leads it. The options apply to each object separately, and by default each object's events are handled in order.
    *
    * ```ts
    * host.objects.seats.handle({ booked: (booking, { name, key }) => console.log(name, booking, key) });
@@ -175,13 +176,15 @@ export interface ObjectKind<State, Commands, Events, Queries> {
    */
   handle(handlers: EventHandlers<Events, ObjectEventContext>, options?: HandleOptions): EventHandling;
   /**
-   * Resolves with the sorted names of all objects of this kind. It is linearizable, and wakes no object.
+   * Resolves with the names of this kind's objects, in the order of `Array.prototype.sort`. It includes every object that exists
+   * throughout the call, but it is not one atomic read.
    *
    * ```ts
-   * for (const name of await host.objects.bank.list()) console.log(name);
+   * const page = await host.objects.bank.list({ prefix: "eu/", limit: 1000 });
+   * const next = await host.objects.bank.list({ prefix: "eu/", limit: 1000, after: page.at(-1) ?? "" });
    * ```
    */
-  list(options?: MachineAdminOptions): Promise<string[]>;
+  list(options?: MachineAdminOptions & NamePage): Promise<string[]>;
   /**
    * Removes an object with its state, timers, events and keys, like `host.removeGroup`. A later command creates a new object.
    *
@@ -191,8 +194,8 @@ export interface ObjectKind<State, Commands, Events, Queries> {
    */
   remove(name: string, options?: MachineAdminOptions & { readonly force?: boolean }): Promise<void>;
   /**
-   * Returns methods that inspect and repair an object. They need a replica on this host, and otherwise fail with the reason
-   * `noReplica`, and name the hosts that have one.
+   * Returns methods that inspect and repair an object. They work on any host, except for `repair`, which must run on the
+   * object's leader.
    *
    * ```ts
    * console.log(await host.objects.seats.admin("hall-1").timers());

@@ -1,6 +1,8 @@
 /**
  * Passes a versioned machine's events to their handlers while this node leads. An event leaves the replicated state only after its
  * handler has succeeded, so a crash at any point makes the next leader deliver it again.
+ *
+ * Each cell with events is a source (event-source.ts), which decides the order of its own events. The sources of a shard take turns.
  */
 
 import { setMaxListeners } from "node:events";
@@ -13,16 +15,21 @@ import { pendingMigration } from "../../runtime/api/executor.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { MAX_RETRY_DELAY_MS, readMachineOptions } from "../../runtime/api/machine-options.js";
 import { DAY_MS, URGENT_CALLER } from "../../runtime/api/node-call-options.js";
+import { sendCall } from "../../runtime/api/typed-call.js";
 import { logWarning } from "../../runtime/facade/node-api.js";
+import { LinkedList } from "../../runtime/linked-list.js";
+import { encodeBuiltIn } from "../../runtime/wire/built-in-calls.js";
+import { addressed } from "../../runtime/wire/object-calls.js";
 import type { MachineCodec } from "../values/codec.js";
 import { describeThrown } from "../values/errors.js";
-import type { Applied } from "../versioned/applied.js";
-import type { Backlog, Item } from "../versioned/backlog.js";
+import type { Applied, CellName } from "../versioned/applied.js";
+import type { Item } from "../versioned/backlog.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
 import { describeFailure } from "../versioned/location.js";
-import { keyOf, nameOf, pendingEvent } from "../versioned/pending.js";
+import { keyOf, nameOf, ofObject, pendingEvent } from "../versioned/pending.js";
 import type { EventContext, EventHandling, HandleOptions } from "../versioned/types.js";
-import { type Delivery, EventQueue } from "./event-queue.js";
+import type { Delivery } from "./event-queue.js";
+import { EventSource } from "./event-source.js";
 import { backgroundOf, type Timing } from "./timing.js";
 import { ChangeFeed, type WatchedNode } from "./watch.js";
 
@@ -32,27 +39,29 @@ type OnError = Required<HandleOptions>["onError"];
 /** The deliveries of one term in which this node leads. */
 interface Term {
   readonly number: number;
+  readonly applied: Applied;
   readonly ended: AbortController;
-  readonly queue: EventQueue;
-  /** Each function cancels a retry. */
-  readonly retries: Set<() => void>;
-  /** The events that have yet to be queued, newest first. */
-  unqueued: Item[];
-  nextId: number;
-  /** The IDs in the acknowledgement that is about to be proposed. */
-  handled: number[];
+  readonly sources: Map<CellName, EventSource>;
+  /** The sources that may be able to start a handler, in turn. */
+  readonly ready: LinkedList<EventSource>;
+  /** The cells whose events may have changed since their sources have looked. */
+  readonly changed: Set<CellName>;
+  /** Is the machine's `onEvents`. */
+  readonly listener: (object: CellName) => void;
 }
 
 /** One turn of the event loop starts no further handler after this time. */
 const SLICE_MS = 10;
 const QUEUED_PER_TURN = 4096;
+/** For all objects of a shard together. */
+const MAX_HANDLERS = 1024;
 const ACKNOWLEDGEMENT_RETRY_MS = 100;
-/** Handled events beyond this number keep their slots until they are acknowledged, because a crash repeats them all. */
-const MAX_UNACKNOWLEDGED = 512;
-/** Their entry fits the lowest `maxEntryBytes`. */
-const EVENTS_PER_ACKNOWLEDGEMENT = 100;
+/** Their request and their entry fit the lowest `maxEntryBytes`. */
+const EVENTS_PER_ACKNOWLEDGEMENT = { machine: 100, shard: 16 };
 /** With a lane of their own, acknowledgements do not wait behind the commands that fill the backlog. */
 const ACKNOWLEDGING = { caller: URGENT_CALLER };
+const ALREADY_APPLIED =
+  ". The recipient has already applied this message with other arguments, so drop the event, or make the handler repeat the same call";
 const handledNodes = new WeakSet<object>();
 
 export class EventDelivery implements EventHandling {
@@ -64,11 +73,11 @@ export class EventDelivery implements EventHandling {
   readonly #running = new Set<Promise<void>>();
   readonly #acknowledgements = new Set<Promise<void>>();
   readonly #stopped = new AbortController();
-  #unacknowledged = 0;
+  /** The sources of earlier terms whose handlers are still running, or not acknowledged. Those keep their slots. */
+  readonly #lingering = new Map<CellName, EventSource>();
   #sliceEndsAt = 0;
   #hasUsedSlice = false;
   #term: Term | null = null;
-  #events: Backlog | null = null;
   #isDispatching = false;
   /** While closing, no handler starts, but those that are running still learn of a lost leadership. */
   #state: "open" | "closing" | "closed" = "open";
@@ -141,17 +150,24 @@ export class EventDelivery implements EventHandling {
     if (role !== "leader" || (this.#term === null && machine?.events === 0)) return;
     // A new leader first applies the acknowledgements that its predecessor logged, to avoid needless duplicates.
     const consistency = this.#term === null ? "linearizable" : "stale";
-    const events = await this.#node.read((applied) => eventsOf(applied as unknown as Applied), { consistency, isInternal: true });
-    if (events === null || this.#state !== "open") return;
-    this.#events = events;
-    this.#term ??= newTerm(currentTerm, this.#handlers.size);
-    void this.#dispatch();
+    const applied = await this.#node.read((machine) => machine as unknown as Applied, { consistency, isInternal: true });
+    // The handlers of a member that is ahead were written for the events as the migration leaves them.
+    if (pendingMigration(applied) !== null || this.#state !== "open") return;
+    this.#term ??= newTerm(currentTerm, applied);
+    if (this.#term.changed.size > 0 || this.#term.ready.first !== null) void this.#dispatch();
   }
 
   #endTerm(): void {
-    this.#term?.ended.abort();
-    for (const cancel of this.#term?.retries ?? []) cancel();
+    const term = this.#term;
+    if (term === null) return;
     this.#term = null;
+    if (term.applied.onEvents === term.listener) term.applied.onEvents = null;
+    term.ready.clear();
+    for (const source of term.sources.values()) {
+      source.restart();
+      if (!source.isIdle) this.#lingering.set(source.object, source);
+    }
+    term.ended.abort();
   }
 
   /** Starts handlers in slices, each in a turn of its own. A backlog whose handlers fail at once would otherwise be one long turn. */
@@ -169,7 +185,7 @@ export class EventDelivery implements EventHandling {
       }
       const term = this.#term;
       if (term === null) break;
-      hasMore = this.#enqueue(term);
+      hasMore = this.#readChanges(term);
       this.#sliceEndsAt = this.#timing.now() + SLICE_MS;
       this.#fillSlots(term);
       hasMore ||= this.#hasUsedSlice;
@@ -181,61 +197,81 @@ export class EventDelivery implements EventHandling {
     while (!this.#hasUsedSlice && this.#startNext(term)) this.#hasUsedSlice = this.#timing.now() >= this.#sliceEndsAt;
   }
 
-  /** A single slot is free only after the acknowledgement, so that the next leader never repeats an event after a later one. */
-  get #freeSlots(): number {
-    const { concurrency } = this.#options;
-    const allowed = concurrency === 1 ? 0 : MAX_UNACKNOWLEDGED;
-    return concurrency - this.#running.size - Math.max(0, this.#unacknowledged - allowed);
+  /** Lets the sources queue some of their new events. Returns true if more remain. */
+  #readChanges({ applied, sources, ready, changed }: Term): boolean {
+    let left = QUEUED_PER_TURN;
+    for (const object of changed) {
+      if (left <= 0) return true;
+      const cell = applied.withEvents.get(object);
+      const source = sources.get(object) ?? this.#lingering.get(object) ?? new EventSource(object, this.#handlers, this.#options);
+      this.#lingering.delete(object);
+      sources.set(object, source);
+      // An object's events wait for its migration, which may rewrite them.
+      left -= 1 + source.update(cell === undefined || applied.isBehind(cell) ? null : cell, left);
+      if (!source.hasUnqueued) changed.delete(object);
+      if (source.isIdle && cell === undefined) sources.delete(object);
+      else if (!ready.has(source)) ready.add(source);
+    }
+    return changed.size > 0;
   }
 
-  /** Queues some of the new events. Returns true if more remain. */
-  #enqueue(term: Term): boolean {
-    const events = this.#events as Backlog;
-    if (term.unqueued.length === 0) [term.unqueued, term.nextId] = [events.from(term.nextId).reverse(), events.nextId];
-    for (const event of term.unqueued.splice(-QUEUED_PER_TURN).reverse()) {
-      const name = nameOf(event);
-      term.queue.add({ event, lane: this.#handlers.has(name) ? name : null, attempt: 0 });
+  /** Something has happened to a source's handlers. */
+  #wake(source: EventSource): void {
+    const term = this.#term;
+    if (term?.sources.get(source.object) !== source) {
+      if (source.isIdle && this.#lingering.get(source.object) === source) this.#lingering.delete(source.object);
+      if (term !== null) void this.#dispatch();
+      return;
     }
-    return term.unqueued.length > 0 || term.nextId < events.nextId;
+    term.changed.add(source.object);
+    if (!term.ready.has(source)) term.ready.add(source);
+    void this.#dispatch();
   }
 
   /** Returns false if no handler may start. */
   #startNext(term: Term): boolean {
-    const delivery = this.#state === "open" ? term.queue.take(this.#freeSlots) : null;
-    if (delivery === null) return false;
-    if (this.#events?.items.has(delivery.event.id) !== true) {
-      term.queue.finish(delivery, false);
-      return true;
-    }
-    const running: Promise<void> = this.#deliver(term, delivery).then((hasSucceeded) => {
-      term.queue.finish(delivery, !hasSucceeded);
+    const source = term.ready.first;
+    // A backup needs every message that is delivered from now on to have been emitted before the hold.
+    const isHeld = term.applied.header.hold !== undefined;
+    if (source === null || isHeld || this.#state !== "open" || this.#running.size >= MAX_HANDLERS) return false;
+    term.ready.remove(source);
+    const delivery = source.take();
+    if (delivery === null) return true;
+    term.ready.add(source);
+    const { event } = delivery;
+    const running: Promise<void> = this.#deliver(term, source, delivery).then((hasSucceeded) => {
+      source.finish(delivery, hasSucceeded);
       this.#running.delete(running);
-      if (hasSucceeded) this.#acknowledge(term, delivery.event.id);
+      if (hasSucceeded) this.#acknowledge(term, source, event);
+      this.#wake(source);
       // One turn can apply hundreds of commands, so a slot that served one event per turn would fall behind.
       if (hasSucceeded && term === this.#term && this.#timing.now() < this.#sliceEndsAt) this.#fillSlots(term);
-      void this.#dispatch();
     });
     this.#running.add(running);
     return true;
   }
 
   /** Returns whether the handler succeeded. */
-  async #deliver(term: Term, delivery: Delivery): Promise<boolean> {
+  async #deliver(term: Term, source: EventSource, delivery: Delivery): Promise<boolean> {
     delivery.attempt += 1;
-    const { event, attempt } = delivery;
-    const name = nameOf(event);
-    const key = keyOf(event);
+    const [{ event, attempt }, { objectName }] = [delivery, source];
+    const [name, key] = [nameOf(event), keyOf(event)];
     try {
       const handler = this.#handlers.get(name);
       if (handler === undefined) throw new Error(`this member has no handler for the event ${shown(name)}`);
       const { payload } = pendingEvent(this.#codec, event);
-      await this.#withTimeout(term.ended.signal, (signal) => handler(payload, { key, attempt, signal }));
+      await this.#withTimeout(term.ended.signal, (signal) => {
+        const context = objectName === undefined ? { key, attempt, signal } : { key, attempt, signal, name: objectName };
+        return handler(payload, context);
+      });
     } catch (error) {
       if (term.ended.signal.aborted) return false;
-      this.#retry(term, delivery);
-      this.#report(error, { name, key, attempt });
+      this.#retry(source, delivery);
+      term.applied.failures.add("events", source.object, event.id, describeHandlerError(error));
+      this.#report(error, { name, key, attempt, ...(objectName !== undefined && { object: objectName }) });
       return false;
     }
+    if (attempt > 1) term.applied.failures.end("events", source.object, event.id);
     return true;
   }
 
@@ -266,16 +302,15 @@ export class EventDelivery implements EventHandling {
     }
   }
 
-  #retry(term: Term, delivery: Delivery): void {
+  #retry(source: EventSource, delivery: Delivery): void {
     const delayMs = Math.min(this.#options.retryDelayMs * 2 ** (delivery.attempt - 1), MAX_RETRY_DELAY_MS);
-    const retry = (): void => {
-      term.retries.delete(cancel);
-      term.queue.add(delivery);
-      void this.#dispatch();
-    };
     // The jitter spreads out the retries of events that failed together.
-    const cancel = this.#timing.setTimer(Math.round(delayMs * (1 + this.#timing.random() / 4)), retry);
-    term.retries.add(cancel);
+    source.retryLater(delivery, (retry) =>
+      this.#timing.setTimer(Math.round(delayMs * (1 + this.#timing.random() / 4)), () => {
+        retry();
+        this.#wake(source);
+      }),
+    );
   }
 
   #report(...failure: Parameters<OnError>): void {
@@ -290,41 +325,53 @@ export class EventDelivery implements EventHandling {
     if (!logWarning(this.#node, message)) emitWarning(message);
   }
 
-  /** The events that are handled in one turn share their entries. */
-  #acknowledge(term: Term, id: number): void {
-    this.#unacknowledged += 1;
-    if (term.handled.length === EVENTS_PER_ACKNOWLEDGEMENT) term.handled = [];
-    const ids = term.handled;
-    if (ids.push(id) > 1) return;
+  /** The events of a source that are handled in one turn share their entries. */
+  #acknowledge(term: Term, source: EventSource, event: Item): void {
+    source.unacknowledged += 1;
+    if (source.handled.length === EVENTS_PER_ACKNOWLEDGEMENT[source.object === undefined ? "machine" : "shard"])
+      source.handled = [];
+    const events = source.handled;
+    if (events.push(event) > 1) return;
     const acknowledgement: Promise<void> = this.#timing.nextTurn().then(async () => {
-      if (term.handled === ids) term.handled = [];
-      await this.#commit(term, ids);
-      this.#unacknowledged -= ids.length;
+      if (source.handled === events) source.handled = [];
+      await this.#commit(term, acknowledgementOf(source.object, events));
+      source.unacknowledged -= events.length;
       this.#acknowledgements.delete(acknowledgement);
-      void this.#dispatch();
+      this.#wake(source);
     });
     this.#acknowledgements.add(acknowledgement);
   }
 
   /** Tries at least once, even after the term has ended, because the next leader may not have started the event yet. */
-  async #commit(term: Term, ids: readonly number[]): Promise<void> {
+  async #commit({ applied, ended }: Term, command: Uint8Array): Promise<void> {
     do {
       try {
-        // An acknowledgement that took effect has an empty result.
-        if ((await this.#node.propose(encodeAcknowledgement(ids), ACKNOWLEDGING)).result.length === 0) return;
+        // The leader would refuse it during a hold. An acknowledgement that took effect has an empty result.
+        if (applied.header.hold === undefined && (await sendCall(this.#node, command, ACKNOWLEDGING)).result.length === 0) return;
       } catch {
         // The loop retries while this node leads. Otherwise the next leader delivers the event again.
       }
       await this.#timing.sleep(ACKNOWLEDGEMENT_RETRY_MS);
-    } while (!term.ended.signal.aborted);
+    } while (!ended.signal.aborted);
   }
 }
 
-function newTerm(number: number, handlerCount: number): Term {
-  const ended = new AbortController();
+function newTerm(number: number, applied: Applied): Term {
+  const [ended, changed] = [new AbortController(), new Set(applied.withEvents.keys())];
   // Each running handler listens.
   setMaxListeners(0, ended.signal);
-  return { number, ended, queue: new EventQueue(handlerCount), retries: new Set(), unqueued: [], nextId: 1, handled: [] };
+  const listener = (object: CellName): void => {
+    if (object !== undefined || !applied.isShard) changed.add(object);
+    else for (const each of applied.withEvents.keys()) changed.add(each);
+  };
+  applied.onEvents = listener;
+  return { number, applied, ended, sources: new Map(), ready: new LinkedList(), changed, listener };
+}
+
+function acknowledgementOf(object: CellName, events: readonly Item[]): Uint8Array {
+  if (object === undefined) return encodeAcknowledgement(events.map(({ id }) => id));
+  const handled = events.map((event) => ({ id: event.id, key: keyOf(event) }));
+  return addressed(object, false, encodeBuiltIn({ kind: "acknowledge", events: handled }));
 }
 
 export function checkHandlers(handlers: unknown): ReadonlyMap<string, EventHandler> {
@@ -341,16 +388,15 @@ function checkOptions(options: HandleOptions, defaultOnError: OnError): Required
   return { concurrency, timeoutMs, retryDelayMs, onError };
 }
 
+function describeHandlerError(error: unknown): string {
+  return `${describeFailure(error)}${error instanceof RaftError && error.reason === "keyReused" ? ALREADY_APPLIED : ""}`;
+}
+
 function warnOfFailures(handlers: ReadonlyMap<string, EventHandler>, warn: (message: string) => void): OnError {
   const limiter = new WarningLimiter(() => Date.now());
-  return (error, { name, key }) => {
-    const message = `the event ${name} (${key}) will be retried, because its handler failed: ${describeFailure(error)}`;
+  return (error, { name, key, object }) => {
+    const message = `the event ${name} (${key})${ofObject(object)} will be retried, because its handler failed: ${describeHandlerError(error)}`;
     const text = limiter.admit(handlers.has(name) ? name : null, message);
     if (text !== null) warn(text);
   };
-}
-
-/** Null on a member that is ahead, because its handlers were written for the events as the migration leaves them. */
-function eventsOf(applied: Applied): Backlog | null {
-  return pendingMigration(applied) === null ? applied.events : null;
 }

@@ -10,8 +10,10 @@
 import type { Item } from "../versioned/backlog.js";
 
 export interface Delivery {
-  readonly event: Item;
-  /** The event's name, or null if it has no handler. */
+  /** As it was at the start of the latest attempt. A repair can rewrite it. */
+  event: Item;
+  readonly queue: EventQueue;
+  /** The event's name, or null if it has no handler, or all events share a lane. */
   readonly lane: string | null;
   attempt: number;
 }
@@ -47,6 +49,13 @@ export class EventQueue {
     if (lane.last === null) lane.first = waiting;
     else lane.last.next = waiting;
     lane.last = waiting;
+  }
+
+  /** Puts a delivery that has been taken back in its place. */
+  addFirst(delivery: Delivery): void {
+    const lane = this.#lanes.get(delivery.lane) as Lane;
+    lane.first = { delivery, ticket: this.#tickets++, next: lane.first };
+    lane.last ??= lane.first;
   }
 
   /** Returns the next delivery, which counts as running until `finish`, or null if none may start. */

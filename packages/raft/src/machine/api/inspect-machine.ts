@@ -4,8 +4,9 @@ import { abbreviate } from "../values/abbreviate.js";
 import type { MachineCodec } from "../values/codec.js";
 import { splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
-import type { Applied } from "../versioned/applied.js";
 import type { Backlog } from "../versioned/backlog.js";
+import type { BaseMachine } from "../versioned/base-machine.js";
+import type { Cell } from "../versioned/cell.js";
 
 const MAX_STATE_BYTES = 64 * 1024;
 /** For timers, and for events. */
@@ -14,8 +15,9 @@ const MAX_ITEM_BYTES = 1024;
 /** Larger arguments are not even decoded. */
 const MAX_DECODED_BYTES = 256 * 1024;
 
-export function inspectMachine({ definition, header, tree, timers, events }: Applied, codec: MachineCodec): MachineInspection {
-  const state = abbreviate(tree.root, MAX_STATE_BYTES);
+export function inspectMachine(machine: BaseMachine, cell: Cell, codec: MachineCodec): MachineInspection {
+  const { tree, timers, events, isDestroyed } = cell;
+  const state = abbreviate(isDestroyed ? null : tree.root, MAX_STATE_BYTES);
   let truncated = !state.isComplete;
 
   function first({ items }: Backlog, select: (args: unknown[]) => unknown) {
@@ -35,8 +37,8 @@ export function inspectMachine({ definition, header, tree, timers, events }: App
   }
 
   return {
-    version: definition.versioning.version,
-    stateVersion: header.version,
+    version: machine.code.version,
+    stateVersion: machine.versionOf(cell),
     state: state.json,
     timerCount: timers.items.size,
     timers: first(timers, (args) => args).map(({ id, at, name, json }) => ({ id, dueAt: at, command: name, args: json })),

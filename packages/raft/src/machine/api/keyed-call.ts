@@ -5,8 +5,9 @@ import { clockOf, sendCall } from "../../runtime/api/typed-call.js";
 import { notExecuted } from "../../runtime/group/outcomes.js";
 import { micros } from "../../runtime/group/requests.js";
 import { asUnknown } from "../../runtime/group/sessions/retry-until-known.js";
+import { MISSING } from "../../runtime/wire/object-calls.js";
 import { CommandError } from "../values/errors.js";
-import { decodeRefusal, isFailure } from "../values/messages.js";
+import { decodeRefusal, isFailure, objectDestroyed } from "../values/messages.js";
 import { decodeText } from "../values/text.js";
 import { backgroundOf, type Timing } from "./timing.js";
 import type { WatchedNode } from "./watch.js";
@@ -33,6 +34,7 @@ export async function callWithKey(
       const refusal = decodeRefusal(result);
       if (refusal !== null) error = refusal;
       else if (doubt !== null && isFailure(result)) error = failedInDoubt(doubt, result);
+      else if (doubt !== null && result[0] === MISSING) error = objectDestroyed();
       else return result;
     } catch (thrown) {
       if (!(thrown instanceof RaftError)) throw thrown;

@@ -2,7 +2,7 @@
 import { detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
-import { MAX_QUERY_BYTES, missingCode, type NamedCalls, namedCallsOf } from "../../runtime/api/named-calls.js";
+import { MAX_QUERY_BYTES, missingCode, type NamedCalls, namedCallsOf, watchDigestOf } from "../../runtime/api/named-calls.js";
 import type { ProposeOptions, ReadOptions } from "../../runtime/api/node.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
 import { type RoutedQuery, routedQueryOf, routeOptionsOf } from "../../runtime/facade/route.js";
@@ -140,12 +140,18 @@ async function* watchRoute(
   let previous: Previous | undefined;
   try {
     for (;;) {
-      const { record, index, result } = await query(message, signal === undefined ? {} : { signal }, {
+      const {
+        record,
+        index,
+        result,
+        term: id,
+      } = await query(message, signal === undefined ? {} : { signal }, {
         isOfWatch: true,
         previous,
       });
-      if (signal?.aborted === true) return;
-      previous = { record, queryDigest, seen: { index, digest: calls.digestOf(result) } };
+      // An object with another ID is a successor.
+      if (signal?.aborted === true || id !== (previous?.id ?? id)) return;
+      previous = { record, id, queryDigest, seen: { index, digest: watchDigestOf(calls, result, id) } };
       yield result;
     }
   } catch (error) {

@@ -3,7 +3,7 @@ import { invalid } from "../../runtime/api/given-options.js";
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
 import type { KindPort } from "../../runtime/facade/objects-api.js";
-import type { EventContext, EventHandling, HandleOptions, MachineAdmin, MachineAdminOptions } from "../versioned/types.js";
+import type { EventHandling, HandleOptions, MachineAdmin, MachineAdminOptions } from "../versioned/types.js";
 import type { MachineCallOptions } from "./definition.js";
 import { checkHandlers } from "./event-delivery.js";
 import { failing } from "./watch.js";
@@ -13,7 +13,7 @@ interface Methods {
   at(target: unknown, options?: MachineCallOptions): object;
   watchQuery(target: unknown, query: string, options?: object): AsyncGenerator<unknown, void>;
   handle(node: never, handlers: never, options?: HandleOptions): EventHandling;
-  admin(node: never, options?: MachineAdminOptions): object;
+  adminOf(target: never, options: MachineAdminOptions, object?: string): MachineAdmin<unknown>;
 }
 
 export function bindKind(definition: Methods, port: KindPort): object {
@@ -27,35 +27,30 @@ export function bindKind(definition: Methods, port: KindPort): object {
     }
   }
 
-  /** The object can move, so each call finds its replica anew. */
   function admin(name: string, given?: MachineAdminOptions): MachineAdmin<unknown> {
-    port.checkName(name);
-    const options = optionsOf("admin", given);
-    const current = async (): Promise<MachineAdmin<unknown>> =>
-      definition.admin((await port.replica(name, options)) as never, options) as MachineAdmin<unknown>;
+    const [route, options] = [port.route(name), optionsOf("admin", given)];
     return {
-      timers: async (page) => (await current()).timers(page),
-      events: async (page) => (await current()).events(page),
-      cancelTimer: async (id) => (await current()).cancelTimer(id),
-      dropEvent: async (id) => (await current()).dropEvent(id),
-      repair: async (change) => (await current()).repair(change),
+      ...definition.adminOf(route as never, options),
+      // The object can move, so each call finds its replica anew.
+      async repair(change) {
+        const { node, isShard } = await port.replica(name, options);
+        return definition.adminOf(node as never, options, isShard ? name : undefined).repair(change);
+      },
     };
   }
 
   function handle(handlers: object, given?: HandleOptions): EventHandling {
-    const [byEvent, options] = [checkHandlers(handlers), readMachineOptions("handle", given)];
+    const [byEvent, read] = [Object.fromEntries(checkHandlers(handlers)), readMachineOptions("handle", given)];
+    // An object is one entity, whose messages must not overtake each other.
+    const options = { ...read, concurrency: read.concurrency ?? 1 };
     if (isHandled)
       throw invalid(
         "handle was already called for this kind: pass all handlers in one call, or first close the result of the earlier call",
       );
     isHandled = true;
     const deliveries = new Set<EventHandling>();
-    const removeHook = port.onReplica((node, name) => {
-      const named = Array.from(byEvent, ([event, handler]) => [
-        event,
-        (payload: unknown, context: EventContext) => handler(payload, Object.assign(context, { name })),
-      ]);
-      const delivery = definition.handle(node as never, Object.fromEntries(named) as never, options);
+    const removeHook = port.onReplica((node) => {
+      const delivery = definition.handle(node as never, byEvent as never, options);
       deliveries.add(delivery);
       return () => delivery.close().finally(() => deliveries.delete(delivery));
     });

@@ -85,7 +85,6 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     this.#maxEntryBytes = maxEntryBytes;
     this.#leader = machine.lead({
       name: NAME,
-      objectName: name,
       maxEntryBytes,
       slices: {
         run(_limit, step) {
@@ -138,12 +137,12 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
   }
 
   timers(): PendingTimer[] {
-    const { definition, timers } = this.#machine;
+    const [{ definition }, { timers }] = [this.#machine, this.#machine.cell];
     return Array.from(timers.items.values(), (item) => pendingTimer(definition.codec, item)).sort((a, b) => a.dueAt - b.dueAt);
   }
 
   events(): PendingEvent[] {
-    const { definition, events } = this.#machine;
+    const [{ definition }, { events }] = [this.#machine, this.#machine.cell];
     return Array.from(events.items.values(), (item) => pendingEvent(definition.codec, item));
   }
 
@@ -151,7 +150,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     const byName = checkHandlers(handlers);
     for (const { id, key, name, payload } of this.events()) {
       // An earlier handler may have dropped the event.
-      if (!this.#machine.events.items.has(id)) continue;
+      if (!this.#machine.cell.events.items.has(id)) continue;
       const handler = byName.get(name);
       if (handler === undefined) throw invalid(`there is no handler for the event ${shown(name)}: pass one to handle`);
       const attempt = (this.#attempts.get(id) ?? 0) + 1;

@@ -5,12 +5,14 @@
  * - A command with a key is another marker byte, the length of the key u16, the key in UTF-8, and the command. No log stores it.
  * - A result is a type byte and a body. The body is empty for undefined, the encoded `{ result }`, the encoded
  *   `{ message, details }` of a Rejection, or the UTF-8 message of a CommandError. A versioned machine can also refuse a command
- *   without running it. The body is then the code or reason of a RaftError, a space and its message.
+ *   without running it. The body is then the code or reason of a RaftError, a space and its message. runtime/wire/object-calls.ts
+ *   has the result for a missing object.
  */
 import { RaftError, type RaftErrorCode } from "../../runtime/api/errors.js";
 import { migrationFailed } from "../../runtime/api/executor.js";
 import type { Command } from "../../runtime/api/typed-call.js";
 import { PayloadArena } from "../../runtime/log/record.js";
+import { addressOf, MISSING } from "../../runtime/wire/object-calls.js";
 import type { MachineCodec } from "./codec.js";
 import type { Inspector } from "./copier.js";
 import { CommandError, Rejection } from "./errors.js";
@@ -83,7 +85,9 @@ export function splitKey(bytes: Uint8Array): KeyedCommand | null {
 
 /** Undefined for bytes that are not a command. */
 export function nameOfCommand(command: Command): string | undefined {
-  return command instanceof Uint8Array ? splitCommand(splitKey(command)?.command ?? command)?.name : command.name;
+  if (!(command instanceof Uint8Array)) return command.name;
+  const message = addressOf(command)?.message ?? command;
+  return splitCommand(splitKey(message)?.command ?? message)?.name;
 }
 
 export function encodeResult(codec: MachineCodec, result: unknown, meter?: Meter, inspector?: Inspector): Uint8Array {
@@ -116,14 +120,30 @@ export function isFailure(result: Uint8Array): boolean {
   return result[0] === FAILURE;
 }
 
-const KEY_REFUSALS = {
+export function isRejection(result: Uint8Array): boolean {
+  return result[0] === REJECTION;
+}
+
+/** `rejection` is the result of a command with a key that has declined to create the object. */
+export function encodeMissing(rejection: Uint8Array = new Uint8Array()): Uint8Array {
+  return joined(MISSING, rejection);
+}
+
+/** Only an object that is its own machine gets here. A host reports the others with their names. */
+export function objectDestroyed(cause?: Error): RaftError {
+  const detail = { outcome: "not-executed", retry: "never", reason: "groupNotFound", cause } as const;
+  return new RaftError("closed", "the object has destroyed itself: a command that succeeds creates it again", detail);
+}
+
+const REASONS = {
   keyReused: ["invalidArgument", "never"],
   keysFull: ["overloaded", "now"],
-  // Only a leader of release 0.14.0 logs this one.
+  clusterFull: ["overloaded", "never"],
+  groupExists: ["invalidArgument", "never"],
   upgradePending: ["outdated", "now"],
 } as const;
 
-export type RefusalCode = "notLeader" | "overloaded" | "outdated" | "migrationFailed" | keyof typeof KEY_REFUSALS;
+export type RefusalCode = "notLeader" | "overloaded" | "outdated" | "migrationFailed" | keyof typeof REASONS;
 
 export function encodeRefusal(code: RefusalCode, message: string): Uint8Array {
   return joined(REFUSAL, encoder.encode(`${code} ${message}`));
@@ -134,9 +154,9 @@ export function decodeRefusal(bytes: Uint8Array): RaftError | null {
   if (bytes[0] !== REFUSAL) return null;
   const [code, ...words] = decodeText(bytes.slice(1)).split(" ");
   if (code === "migrationFailed") return migrationFailed(words.join(" "));
-  if (code !== undefined && Object.hasOwn(KEY_REFUSALS, code)) {
-    const reason = code as keyof typeof KEY_REFUSALS;
-    const [errorCode, retry] = KEY_REFUSALS[reason];
+  if (code !== undefined && Object.hasOwn(REASONS, code)) {
+    const reason = code as keyof typeof REASONS;
+    const [errorCode, retry] = REASONS[reason];
     return new RaftError(errorCode, words.join(" "), { outcome: "not-executed", retry, reason });
   }
   const retry = code === "outdated" ? "elsewhere" : "now";
@@ -150,6 +170,7 @@ export function decodeResult(codec: MachineCodec, bytes: Uint8Array): unknown {
   const body = bytes.slice(1);
   if (bytes[0] === RESULT) return (decode(codec, body) as { readonly result: unknown }).result;
   if (bytes[0] === FAILURE) throw new CommandError(decodeText(body));
+  if (bytes[0] === MISSING) throw objectDestroyed(decodeRejection(codec, body) ?? undefined);
   const refusal = decodeRefusal(bytes);
   if (refusal !== null) throw refusal;
   throw (

@@ -86,6 +86,13 @@ export function checkSlice(codec: MachineCodec, kind: Kind, members: readonly Me
   checkedMembers(codec, kind, members, path, depth);
 }
 
+/** Encodes a copy of a whole state. Throws InvalidValue if the codec would change it. */
+export function encodeState(codec: MachineCodec, state: unknown): Uint8Array {
+  const copier = codec === defaultCodec ? new Copier(() => "state") : null;
+  copier?.check(state, 0);
+  return copier?.isPreserved === true ? codec.encode(state) : roundTrip(codec, state, "state").bytes;
+}
+
 /** An object lists its integer keys first, in ascending order. */
 function inKeyOrder(members: readonly Member[]): readonly Member[] {
   let previous = -1;

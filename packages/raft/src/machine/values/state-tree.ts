@@ -208,6 +208,11 @@ export class StateTree {
     return capture;
   }
 
+  /** Like `capture`, but only valid until the state next changes. */
+  view(): Capture {
+    return new Capture(this.root, writableLeaf, () => undefined);
+  }
+
   /** Replaces the container with a copy if it is frozen or kept. */
   #placeOf(stored: object, parent: Place | null, key: unknown, newKeys: number): Place {
     let container = stored;

@@ -9,6 +9,8 @@ export interface Item {
   readonly stamp: number;
   /** The timer's command, or the event's name and payload, encoded as a command. */
   readonly message: Uint8Array;
+  /** The idempotency key of an event. Before entry format 4, it was derived from the stamp and the ID. */
+  readonly key?: string | undefined;
 }
 
 export class Backlog {
@@ -26,6 +28,19 @@ export class Backlog {
   remove(id: number): void {
     this.bytes -= this.items.get(id)?.message.length ?? 0;
     this.items.delete(id);
+  }
+
+  /** Keeps the item's place and key. */
+  rewrite(id: number, message: Uint8Array): void {
+    const item = this.items.get(id);
+    if (item === undefined) return;
+    this.bytes += message.length - item.message.length;
+    this.items.set(id, { ...item, message });
+  }
+
+  clear(): void {
+    this.items.clear();
+    this.bytes = 0;
   }
 
   /** The items whose ID is at least `id`. */

@@ -4,7 +4,7 @@
  *
  * It starts like an effects entry without a name or changes, whose result has the outcome of every slot (runtime/api/slots.ts). The rest
  * is a step of kind 6, at which release 0.13.0 stops: it would skip an entry with a new first byte, and silently fall behind. The step is
- * a binary document (values/binary.ts) with one record per slot: the command's name, its changes and its steps.
+ * a binary document (values/binary.ts) with one record per slot: the command's name, its object, its changes and its steps.
  */
 import { ByteWriter, DecodeError } from "../../core/bytes.js";
 import type { Slot } from "../../runtime/api/executor.js";
@@ -15,12 +15,17 @@ import { type Change, NONE } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import type { StateTree } from "../values/state-tree.js";
 import { applyBinaryChanges, readBinaryChanges, writeBinaryChanges } from "./binary-changes.js";
-import { applyChanges, BATCH, decodeSteps, EFFECTS, encodeSteps, type Link, type Step } from "./entries.js";
+import { applyChanges, EFFECTS, type Link } from "./entries.js";
+import { BATCH, type Create, decodeSteps, encodeSteps, type Step } from "./steps.js";
 
 /** What a command, a timer or an acknowledgement has done. */
 export interface CommandEffects {
   /** For tools. Empty if it is not a command. */
   readonly name: string;
+  /** Present if it concerns an object in a shard. */
+  readonly object?: string | undefined;
+  /** Present if the command has created its object. It precedes the changes. */
+  readonly creation?: Create | undefined;
   readonly result: Uint8Array;
   readonly changes: readonly Change[];
   readonly steps: readonly Step[];
@@ -35,6 +40,9 @@ const HEADER_BYTES = 27;
 const BINARY_CHANGES = 1;
 const ENCODED_CHANGES = 2;
 const STEPS = 4;
+/** These two need entry format 4. */
+const OBJECT = 8;
+const CREATION = 16;
 
 /** The number of slots in an entry, without decoding it. 0 if it has a single result. */
 export function slotsIn(data: Uint8Array): number {
@@ -69,14 +77,19 @@ export class BatchEncoder {
   }
 
   /** Returns false, and adds nothing, if the entry might then exceed `maxBytes`. */
-  add({ name, result, changes, steps }: CommandEffects, encoded: Uint8Array | null, slot: Slot, maxBytes: number): boolean {
+  add(command: CommandEffects, encoded: Uint8Array | null, slot: Slot, maxBytes: number): boolean {
+    const { name, object, creation, result, changes, steps } = command;
     const writer = this.#writer;
     const outcome = new SlotOutcome(slot.session, result);
     const slotBytes = bytesOfSlot(outcome);
     const form = changes.length === 0 ? 0 : encoded === null ? BINARY_CHANGES : ENCODED_CHANGES;
     writer.mark();
-    writer.byte(steps.length === 0 ? form : form | STEPS);
+    writer.byte(
+      form | (steps.length === 0 ? 0 : STEPS) | (object === undefined ? 0 : OBJECT) | (creation === undefined ? 0 : CREATION),
+    );
     writer.string(name);
+    if (object !== undefined) writer.string(object);
+    if (creation !== undefined) writer.blob(encodeSteps([creation]));
     if (form === BINARY_CHANGES) writeBinaryChanges(writer, changes);
     else if (form === ENCODED_CHANGES) writer.blob(encoded as Uint8Array);
     if (steps.length > 0) writer.blob(encodeSteps(steps));
@@ -116,15 +129,24 @@ interface Batch {
   readonly records: Uint8Array;
 }
 
-/** Applies the records in order. Throws a DecodeError, after which the tree must not be used. */
-export function applyBatch(batch: Batch, codec: MachineCodec, tree: StateTree, apply: (steps: readonly Step[]) => void): void {
+/** The machine to which a batch is applied. `object` is undefined unless it is a shard. */
+export interface BatchTarget {
+  readonly codec: MachineCodec;
+  treeOf(object: string | undefined): StateTree;
+  applySteps(object: string | undefined, steps: readonly Step[]): void;
+}
+
+/** Applies the records in order. Throws a DecodeError, after which the machine must not be used. */
+export function applyBatch(batch: Batch, target: BatchTarget): void {
   const reader = new BinaryReader(batch.records);
   for (let left = countSlots(batch.result) || 1; left > 0; left -= 1) {
     const parts = readParts(reader);
     reader.string();
-    if (parts & BINARY_CHANGES) applyBinaryChanges(reader, tree);
-    else if (parts & ENCODED_CHANGES) applyChanges(codec, reader.blob(), tree);
-    if (parts & STEPS) apply(decodeSteps(reader.blob()));
+    const object = parts & OBJECT ? reader.string() : undefined;
+    if (parts & CREATION) target.applySteps(object, decodeSteps(reader.blob()));
+    if (parts & BINARY_CHANGES) applyBinaryChanges(reader, target.treeOf(object));
+    else if (parts & ENCODED_CHANGES) applyChanges(target.codec, reader.blob(), target.treeOf(object));
+    if (parts & STEPS) target.applySteps(object, decodeSteps(reader.blob()));
   }
   if (!reader.isDone) throw new DecodeError("has more records than slots");
 }
@@ -132,6 +154,7 @@ export function applyBatch(batch: Batch, codec: MachineCodec, tree: StateTree, a
 /** A slot as tools show it. Its changes are bytes if they were encoded with the machine's codec. */
 export interface SlotRecord extends SlotOutcome {
   readonly name: string;
+  readonly object?: string | undefined;
   readonly changes: readonly Change[] | Uint8Array;
   readonly steps: readonly Step[];
 }
@@ -141,19 +164,23 @@ export function readBatch({ result, records }: Batch): SlotRecord[] {
   const slots = countSlots(result) === 0 ? null : new Slots(result);
   return Array.from({ length: slots?.count ?? 1 }, (_, slot) => {
     const parts = readParts(reader);
+    const name = reader.string();
+    const object = parts & OBJECT ? reader.string() : undefined;
+    const creation = parts & CREATION ? decodeSteps(reader.blob()) : NONE;
     return {
       session: slots?.sessions?.[slot] ?? null,
       result: slots?.resultAt(slot) ?? result,
-      name: reader.string(),
+      name,
+      object,
       changes: parts & BINARY_CHANGES ? readBinaryChanges(reader) : parts & ENCODED_CHANGES ? reader.blob() : NONE,
-      steps: parts & STEPS ? decodeSteps(reader.blob()) : NONE,
+      steps: [...creation, ...(parts & STEPS ? decodeSteps(reader.blob()) : NONE)],
     };
   });
 }
 
 function readParts(reader: BinaryReader): number {
   const parts = reader.byte();
-  if (parts > (STEPS | ENCODED_CHANGES) || parts === (BINARY_CHANGES | ENCODED_CHANGES))
+  if (parts >= 2 * CREATION || (parts & BINARY_CHANGES && parts & ENCODED_CHANGES))
     throw new DecodeError(`has a record of the unknown kind ${parts}`);
   return parts;
 }

@@ -20,12 +20,13 @@ import { SizeMeter, TooLarge } from "../values/size-meter.js";
 import { beforeUpgrade } from "../values/temporal.js";
 import { keepResult } from "../values/typed-call.js";
 import { InvalidValue, isObject, isPromise } from "../values/values.js";
-import { type Applied, mayUseFormat4 } from "./applied.js";
+import type { Applied } from "./applied.js";
+import type { CommandEffects } from "./batch-entry.js";
 import { decodeRepair, type Handler } from "./definition.js";
-import type { Step } from "./entries.js";
 import { describeFailure } from "./location.js";
-import type { Pipeline } from "./pipeline.js";
-import { BacklogFull, type Scope } from "./staged-backlog.js";
+import { BacklogFull, Scope, type ScopeRules } from "./scope.js";
+import type { StagedCell } from "./staged-cell.js";
+import type { Step } from "./steps.js";
 
 /** Names the entry of a repair, for tools that display the log. */
 const REPAIR_NAME = "(repair)";
@@ -55,13 +56,9 @@ interface Attempt {
 }
 
 /** A command that has succeeded or was rejected. Nothing refers to its drafts any more. */
-export interface Ran {
+export interface Ran extends CommandEffects {
   /** Starts the message of a failure. */
   readonly title: string;
-  readonly name: string;
-  readonly result: Uint8Array;
-  readonly changes: readonly Change[];
-  readonly steps: readonly Step[];
 }
 
 export function failureOf({ title }: { readonly title: string }, reason: string): Failure {
@@ -72,31 +69,28 @@ export function failureOf({ title }: { readonly title: string }, reason: string)
 export class CommandRunner {
   stopwatch = NO_LIMIT;
   readonly #applied: Applied;
-  readonly #pipeline: Pipeline;
   readonly #context: LeaderContext;
+  readonly #rules: ScopeRules;
   readonly #hint: () => string;
-  readonly #mayStoreTemporal: boolean;
 
   /** `hint` gives a likely cause of failures, to append to their messages. */
-  constructor(applied: Applied, pipeline: Pipeline, context: LeaderContext, hint: () => string) {
+  constructor(applied: Applied, context: LeaderContext, rules: ScopeRules, hint: () => string) {
     this.#applied = applied;
-    this.#pipeline = pipeline;
     this.#context = context;
+    this.#rules = rules;
     this.#hint = hint;
-    this.#mayStoreTemporal = mayUseFormat4(applied, context);
   }
 
   /** `before` are the effects that remain even if the command is rejected. With `logsResult`, a typed call does not keep its result. */
-  run(command: Command, before: readonly Step[], logsResult = false): Ran | Failure {
+  run(command: Command, staged: StagedCell, before: readonly Step[], logsResult = false): Ran | Failure {
     const work = this.#workOf(command, logsResult);
     if ("message" in work) return work;
-    this.#pipeline.catchUp();
-    return this.#mayStoreTemporal ? this.#call(work, before) : this.#callBeforeUpgrade(work, before);
+    return this.#rules.hasFormat4 ? this.#call(work, staged, before) : this.#callBeforeUpgrade(work, staged, before);
   }
 
   /** It is a method of its own, so that `run` allocates no closure. */
-  #callBeforeUpgrade(work: Work, before: readonly Step[]): Ran | Failure {
-    return beforeUpgrade(() => this.#call(work, before));
+  #callBeforeUpgrade(work: Work, staged: StagedCell, before: readonly Step[]): Ran | Failure {
+    return beforeUpgrade(() => this.#call(work, staged, before));
   }
 
   #workOf(command: Command, logsResult = false): Work | Failure {
@@ -130,20 +124,19 @@ export class CommandRunner {
     };
   }
 
-  #attempt(work: Work, before: readonly Step[], refusesEarly = false): Attempt {
-    const { definition, tree } = this.#applied;
-    const { pending, staged } = this.#pipeline;
+  #attempt(work: Work, staged: StagedCell, before: readonly Step[], refusesEarly = false): Attempt {
+    const { definition } = this.#applied;
     const stopwatch = this.stopwatch;
     const options = {
       codec: definition.codec,
       purpose: "command",
-      pending: pending.changes,
+      pending: staged.changes,
       stopwatch,
       meter: this.#newMeter(),
     } as const;
     let scope!: Scope;
-    const outcome = callWithDrafts(tree.draftBase, options, (state) => {
-      scope = staged.scope(before, refusesEarly);
+    const outcome = callWithDrafts(staged.root, options, (state) => {
+      scope = new Scope(staged.backlog, this.#rules, before, refusesEarly);
       return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch, this.#newMeter());
     });
     return { outcome, scope };
@@ -153,22 +146,22 @@ export class CommandRunner {
    * A call that leaves too many timers or events behind is repeated, so that it gets the error where it can catch it. Otherwise, a
    * recurring timer that tolerates a full backlog could never fire again.
    */
-  #attemptWithinLimits(work: Work, before: readonly Step[]): Attempt {
-    const first = this.#attempt(work, before);
+  #attemptWithinLimits(work: Work, staged: StagedCell, before: readonly Step[]): Attempt {
+    const first = this.#attempt(work, staged, before);
     if (!first.outcome.ok || first.scope.excess === null || this.stopwatch.overrun !== null || isPromise(first.outcome.result))
       return first;
     first.outcome.drafts.close(AFTER_ITS_CALL);
-    return this.#attempt(work, before, true);
+    return this.#attempt(work, staged, before, true);
   }
 
-  #call(work: Work, before: readonly Step[]): Ran | Failure {
+  #call(work: Work, staged: StagedCell, before: readonly Step[]): Ran | Failure {
     const { definition } = this.#applied;
     const stopwatch = this.stopwatch;
-    const { outcome, scope } = this.#attemptWithinLimits(work, before);
+    const { outcome, scope } = this.#attemptWithinLimits(work, staged, before);
     const failed = (reason: string): Failure => failureOf(work, reason);
     try {
       if (stopwatch.overrun !== null) return { ...failed(describeOverrun(stopwatch.overrun)), hasOverrun: true };
-      if (outcome.ok) return this.#succeeded(work, outcome.result, outcome.drafts, scope.steps);
+      if (outcome.ok) return this.#succeeded(work, staged, outcome.result, outcome.drafts, scope.steps);
       const { error } = outcome;
       if (error instanceof BacklogFull || error instanceof TooLarge) throw error;
       if (!(error instanceof Rejection)) return failed(`${describeFailure(error)}${this.#hint()}`);
@@ -176,7 +169,15 @@ export class CommandRunner {
       if (before.length > 0 && scope.hasReadVersion && this.#applied.header.version < definition.versioning.version)
         return { message: `${work.title} was rejected after it read this.version${this.#hint()}` };
       const result = encodeRejection(definition.codec, error, outcome.drafts.meter);
-      return { title: work.title, name: work.name, result, changes: [], steps: before };
+      return {
+        title: work.title,
+        name: work.name,
+        object: staged.object,
+        creation: undefined,
+        result,
+        changes: [],
+        steps: before,
+      };
     } catch (error) {
       if (error instanceof BacklogFull) return { ...failed(error.message), code: "overloaded" };
       if (error instanceof TooLarge)
@@ -194,7 +195,7 @@ export class CommandRunner {
     return new SizeMeter(this.#applied.definition.codec, Math.max(2 * this.#context.maxEntryBytes, MIN_METERED_BYTES));
   }
 
-  #succeeded(work: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Ran {
+  #succeeded(work: Work, { object }: StagedCell, result: unknown, drafts: DraftScope, steps: readonly Step[]): Ran {
     if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
     const changes = drafts.changes();
     drafts.checkPlaced();
@@ -204,7 +205,7 @@ export class CommandRunner {
       work.call === null
         ? encodeResult(this.#applied.definition.codec, result, drafts.meter, WITH_DRAFTS)
         : keepResult(work.call, result, drafts.meter as SizeMeter, maxKeptBytes, WITH_DRAFTS);
-    return { title: work.title, name: work.name, result: encoded, changes, steps };
+    return { title: work.title, name: work.name, object, creation: undefined, result: encoded, changes, steps };
   }
 }
 

@@ -7,10 +7,10 @@ import { encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import type { Meter } from "../values/values.js";
 import type { Item } from "./backlog.js";
-import type { BacklogName } from "./entries.js";
 import { pathsOf } from "./key-paths.js";
 import type { Versioning } from "./options.js";
 import { pendingEvent, pendingTimer } from "./pending.js";
+import type { BacklogName } from "./steps.js";
 import type { RepairContext } from "./types.js";
 
 export type Handler = (state: unknown, ...args: unknown[]) => unknown;
@@ -22,6 +22,8 @@ export interface CommandScope {
   /** Returns the new item's ID. */
   add(backlog: BacklogName, delayMs: number, message: Uint8Array): number;
   remove(backlog: BacklogName, id: number): boolean;
+  rewrite(id: number, message: Uint8Array): boolean;
+  destroy(): void;
   pending(backlog: BacklogName): Iterable<Item>;
 }
 
@@ -45,6 +47,8 @@ export class VersionedDefinition {
   readonly versioning: Versioning;
   /** The state of a new group. */
   readonly initial: Uint8Array;
+  /** `initial` and `heldInitial`, by version. */
+  readonly initials: ReadonlyMap<number, Uint8Array>;
   /** The key paths of `initial` and `heldInitial`, by version. */
   readonly paths: ReadonlyMap<number, string>;
   readonly codec: MachineCodec;
@@ -65,6 +69,7 @@ export class VersionedDefinition {
   ) {
     this.versioning = versioning;
     this.initial = initials.get(versioning.initialVersion) as Uint8Array;
+    this.initials = initials;
     this.paths = new Map(Array.from(initials, ([version, state]) => [version, pathsOf(decode(codec, state))]));
     this.codec = codec;
     // The commands are own properties, so a command named like a method of the context hides that method.
@@ -74,6 +79,8 @@ export class VersionedDefinition {
       timers: () => mapped(this.#current("timers").pending("timers"), (item) => pendingTimer(codec, item)),
       events: () => mapped(this.#current("events").pending("events"), (item) => pendingEvent(codec, item)),
       dropEvent: (id: number) => this.#current("dropEvent").remove("events", id),
+      rewriteEvent: (id: number, name: string, payload: unknown) =>
+        this.#current("rewriteEvent").rewrite(id, this.#encodeEvent(name, payload)),
     });
   }
 
@@ -100,7 +107,7 @@ export class VersionedDefinition {
     return this.#scope;
   }
 
-  #context(): Omit<RepairContext, "timers" | "events" | "dropEvent"> {
+  #context(): Omit<RepairContext, "timers" | "events" | "dropEvent" | "rewriteEvent"> {
     const scope = (name: string): CommandScope => this.#current(name);
     return {
       get version(): number {
@@ -120,12 +127,18 @@ export class VersionedDefinition {
         return scope("after").add("timers", Math.max(0, delayMs), encodeCommand(this.codec, name, args, this.#meter));
       },
       cancelTimer: (id: number): boolean => scope("cancelTimer").remove("timers", id),
-      emit: (name: unknown, payload: unknown): void => {
-        if (typeof name !== "string" || Buffer.byteLength(name) > MAX_NAME_BYTES)
-          throw new TypeError(`the name of an event is ${shown(name)}: it must be a string of at most ${MAX_NAME_BYTES} bytes`);
-        scope("emit").add("events", 0, encodeCommand(this.codec, name, [payload], this.#meter));
+      emit: (name: unknown, payload: unknown): void => void scope("emit").add("events", 0, this.#encodeEvent(name, payload)),
+      destroy: (): void => {
+        requireName(scope("destroy").objectName, "destroy");
+        scope("destroy").destroy();
       },
     };
+  }
+
+  #encodeEvent(name: unknown, payload: unknown): Uint8Array {
+    if (typeof name !== "string" || Buffer.byteLength(name) > MAX_NAME_BYTES)
+      throw new TypeError(`the name of an event is ${shown(name)}: it must be a string of at most ${MAX_NAME_BYTES} bytes`);
+    return encodeCommand(this.codec, name, [payload], this.#meter);
   }
 }
 
@@ -144,10 +157,10 @@ function millisecondsOf(delay: unknown): number {
 }
 
 /** The value of `this.name`. */
-export function requireName(objectName: string | undefined): string {
+export function requireName(objectName: string | undefined, member = "name"): string {
   if (objectName !== undefined) return objectName;
   throw new Error(
-    "this.name exists only in an object: put the definition in the option objects of openRaftHost, or pass name to createTestMachine",
+    `this.${member} exists only in an object: put the definition in the option objects of openRaftHost, or pass name to createTestMachine`,
   );
 }
 

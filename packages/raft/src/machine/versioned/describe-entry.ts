@@ -7,6 +7,7 @@ import { splitCommand } from "../values/messages.js";
 import { readBatch, type SlotRecord } from "./batch-entry.js";
 import { BRIEF, COMPLETE, describeChanges } from "./describe-changes.js";
 import { decodeChanges, decodeEffects, decodePart } from "./entries.js";
+import type { Step } from "./steps.js";
 
 export interface DescribedCommand {
   /** Starts with the command's name. */
@@ -40,21 +41,36 @@ function withoutChanges(text: string): DescribedCommand {
   return { text, changes: () => null };
 }
 
-function describe({ name, result, changes, steps, session }: SlotRecord): DescribedCommand {
+const STEP_TEXTS = {
+  moves: "allows moves",
+  key: "stores a key",
+  sweep: "drops expired keys",
+  paths: "records the key paths",
+  rewrite: "rewrites an event",
+  floor: "raises the version of all objects",
+  create: "creates the object",
+  destroy: "destroys the object",
+  drop: "removes the object",
+};
+
+function describeStep(step: Step): string {
+  if (step.kind === "version") return `migrates to version ${step.version}`;
+  if (step.kind === "add") return step.backlog === "timers" ? "sets a timer" : "emits an event";
+  if (step.kind === "remove") return step.backlog === "timers" ? "removes a timer" : "acknowledges an event";
+  if (step.kind === "hold") return step.hold === undefined ? "releases the events" : "holds the events for a backup";
+  if (step.kind !== "put") return STEP_TEXTS[step.kind];
+  if (step.form === "none") return "discards an incomplete object";
+  return `stores ${step.isFirst && step.isLast ? "" : "part of "}the ${step.form === "initial" ? "initial state" : "object"}`;
+}
+
+function describe({ name, object, result, changes, steps, session }: SlotRecord): DescribedCommand {
   const decoded = () => (changes instanceof Uint8Array ? decodeChanges(defaultCodec, changes) : changes);
-  const outcome = [undefined, "rejected", "failed", "refused"][result[0] ?? 0];
-  const described = steps.map((step) => {
-    if (step.kind === "moves") return "allows moves";
-    if (step.kind === "key") return "stores a key";
-    if (step.kind === "sweep") return "drops expired keys";
-    if (step.kind === "paths") return "records the key paths";
-    if (step.kind === "version") return `migrates to version ${step.version}`;
-    if (step.kind === "add") return step.backlog === "timers" ? "sets a timer" : "emits an event";
-    return step.backlog === "timers" ? "removes a timer" : "acknowledges an event";
-  });
+  const outcome = [undefined, "rejected", "failed", "refused", undefined, "no such object"][result[0] ?? 0];
+  const described = steps.map(describeStep);
+  const subject = object === undefined ? name : `${name} on ${JSON.stringify(object)}`;
   const changed = changes.length === 0 ? [] : (describeChanges(decoded, BRIEF) ?? [`${changes.length} bytes of changes`]);
   return {
-    text: `${name} (${outcome ?? ([...changed, ...new Set(described)].join(", ") || "no changes")})`.trimStart(),
+    text: `${subject} (${outcome ?? ([...changed, ...new Set(described)].join(", ") || "no changes")})`.trimStart(),
     changes: () => (changes.length === 0 ? [] : describeChanges(decoded, COMPLETE)),
     ...(session !== null && { session: decodeSessionRequest(session.request) }),
   };

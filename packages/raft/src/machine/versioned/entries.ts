@@ -6,7 +6,6 @@
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import { errorMessage } from "../../core/error-message.js";
-import type { PathRecord } from "../../runtime/api/executor.js";
 import { PART_PREFIX } from "../../runtime/api/versioned-data.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Change, type Move, NONE } from "../values/change.js";
@@ -14,27 +13,12 @@ import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { memberInJson, writeChanges } from "../values/json-writer.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
 import type { StateTree } from "../values/state-tree.js";
-import { encodedLengthOf, readKey, type StoredKey, writeKey } from "./key-table.js";
+import { BATCH, bytesOfSteps, decodeSteps, type Step, writeSteps } from "./steps.js";
 
 export interface Link {
   readonly base: number;
   readonly stamp: number;
 }
-
-export type BacklogName = "timers" | "events";
-
-/** An effect other than a change to the user's state. */
-export type Step =
-  | { readonly kind: "add"; readonly backlog: BacklogName; readonly at: number; readonly message: Uint8Array }
-  | { readonly kind: "remove"; readonly backlog: BacklogName; readonly id: number }
-  | { readonly kind: "version"; readonly version: number }
-  /** Allows moves in this entry and all later ones. It also stops an earlier release, which would overlook them. */
-  | { readonly kind: "moves" }
-  /** These two need entry format 3 (key-table.ts). */
-  | { readonly kind: "key"; readonly key: StoredKey }
-  | { readonly kind: "sweep"; readonly time: number; readonly cutoff: number }
-  /** Needs entry format 4. */
-  | { readonly kind: "paths"; readonly record: PathRecord };
 
 /** The outcome of a command, a timer, an acknowledgement or a small migration. */
 export interface Effects {
@@ -57,18 +41,7 @@ export interface Part {
 
 export const EFFECTS = 0xc2;
 const ACKNOWLEDGEMENT = 0xc3;
-const BACKLOGS = ["timers", "events"] as const;
 const PURPOSES = ["initial state", "conversion", "migration"] as const;
-const ADD = 0;
-const REMOVE = 2;
-const VERSION = 4;
-const MOVES = 5;
-/** The rest of the entry is the records of a batch (batch-entry.ts). */
-export const BATCH = 6;
-const KEY = 7;
-const SWEEP = 8;
-const PATHS = 9;
-const STEP_BYTES = { add: 13, remove: 9, version: 5, moves: 1, key: 1, sweep: 17, paths: 9 };
 const EMPTY = new Uint8Array(0);
 
 export const PART_HEADER_BYTES = PART_PREFIX.length + 23;
@@ -87,57 +60,7 @@ export function encodeEffects(
   writer.raw(name);
   writer.blob(result);
   writer.blob(changes);
-  return finishWith(writer, steps);
-}
-
-export function encodeSteps(steps: readonly Step[]): Uint8Array {
-  return finishWith(new ByteWriter(bytesOfSteps(steps)), steps);
-}
-
-function bytesOfSteps(steps: readonly Step[]): number {
-  let length = 0;
-  for (const step of steps) {
-    length += STEP_BYTES[step.kind];
-    if (step.kind === "add") length += step.message.length;
-    else if (step.kind === "key") length += encodedLengthOf(step.key);
-    else if (step.kind === "paths") length += Buffer.byteLength(step.record.paths);
-  }
-  return length;
-}
-
-function finishWith(writer: ByteWriter, steps: readonly Step[]): Uint8Array {
-  for (const step of steps) {
-    if (step.kind === "moves") {
-      writer.u8(MOVES);
-    } else if (step.kind === "version") {
-      writer.u8(VERSION);
-      writer.u32(step.version);
-    } else if (step.kind === "key") {
-      writer.u8(KEY);
-      writeKey(writer, step.key);
-    } else if (step.kind === "sweep") {
-      writer.u8(SWEEP);
-      writer.u64(step.time);
-      writer.u64(step.cutoff);
-    } else if (step.kind === "paths") {
-      writer.u8(PATHS);
-      writePathRecord(writer, step.record);
-    } else {
-      writer.u8((step.kind === "add" ? ADD : REMOVE) + BACKLOGS.indexOf(step.backlog));
-      writer.u64(step.kind === "add" ? step.at : step.id);
-      if (step.kind === "add") writer.blob(step.message);
-    }
-  }
-  return writer.finish();
-}
-
-export function writePathRecord(writer: ByteWriter, { version, paths }: PathRecord): void {
-  writer.u32(version);
-  writer.blob(Buffer.from(paths));
-}
-
-export function readPathRecord(reader: ByteReader): PathRecord {
-  return { version: reader.u32(), paths: Buffer.from(reader.blob()).toString() };
+  return writeSteps(writer, steps).finish();
 }
 
 export interface DecodedEffects extends Effects, Link {
@@ -157,24 +80,6 @@ export function decodeEffects(data: Uint8Array): DecodedEffects | null {
   const rest = reader.raw(reader.remaining);
   if (rest[0] === BATCH) return { base, stamp, name, result, changes, steps: NONE, records: rest.subarray(1) };
   return { base, stamp, name, result, changes, steps: decodeSteps(rest), records: null };
-}
-
-export function decodeSteps(bytes: Uint8Array): Step[] {
-  const reader = new ByteReader(bytes);
-  const steps: Step[] = [];
-  while (reader.remaining > 0) {
-    const code = reader.u8();
-    if (code > PATHS || code === BATCH) throw new DecodeError(`has an effect of the unknown kind ${code}`);
-    const backlog = BACKLOGS[code % 2] as BacklogName;
-    if (code === MOVES) steps.push({ kind: "moves" });
-    else if (code === KEY) steps.push({ kind: "key", key: readKey(reader) });
-    else if (code === SWEEP) steps.push({ kind: "sweep", time: reader.u64(), cutoff: reader.u64() });
-    else if (code === PATHS) steps.push({ kind: "paths", record: readPathRecord(reader) });
-    else if (code === VERSION) steps.push({ kind: "version", version: reader.u32() });
-    else if (code >= REMOVE) steps.push({ kind: "remove", backlog, id: reader.u64() });
-    else steps.push({ kind: "add", backlog, at: reader.u64(), message: reader.blob() });
-  }
-  return steps;
 }
 
 export function encodePart({ base, stamp }: Link, { purpose, version, isFirst, isLast, bytes }: Part): Uint8Array {

@@ -52,7 +52,7 @@ export class EntryWriter {
       if (open.maxSize > maxEntryBytes) return this.#addLarge(open.finish(pipeline.link, arena), command, slot);
       this.#open = open;
     }
-    pipeline.stage(command.changes, command.steps);
+    pipeline.stage(command);
     if (this.#open.count === MAX_SLOTS || this.#open.minSize >= FULL_BYTES) this.#close();
     return null;
   }
@@ -61,8 +61,8 @@ export class EntryWriter {
   #addLarge(entry: Uint8Array, command: CommandEffects, slot: Slot): Oversize | null {
     const { pipeline, arena, maxEntryBytes } = this.#parts;
     if (entry.length <= maxEntryBytes) return this.#stage(entry, command);
-    if (slot.session === null) return this.addAlone(command);
-    // Only a batch entry has space for the session's request.
+    if (slot.session === null && command.object === undefined && command.creation === undefined) return this.addAlone(command);
+    // Only a batch entry has space for those.
     const effects = this.#effectsOf(command);
     const second = new BatchEncoder(command, effects.changes, slot).finish(pipeline.link, arena);
     return second.length <= maxEntryBytes ? this.#stage(second, command) : { bytes: second.length, effects };
@@ -95,8 +95,8 @@ export class EntryWriter {
     return closed;
   }
 
-  #stage(entry: Uint8Array, { changes, steps }: CommandEffects): null {
-    this.#parts.pipeline.stage(changes, steps);
+  #stage(entry: Uint8Array, command: CommandEffects): null {
+    this.#parts.pipeline.stage(command);
     this.#seal(entry, 1);
     return null;
   }

@@ -39,15 +39,15 @@ export function fitnessOf(code: Code, { version, record }: Stored): Fitness {
   };
 }
 
-/** Why the code is unfit for this state, or null. */
-export function unfitnessOn(state: object, { version, refusal, needs }: Fitness): string | null {
+/** Why the code is unfit for this state, or null. Without a state, every new path counts as missing. */
+export function unfitnessOn(state: object | null, { version, refusal, needs }: Fitness): string | null {
   if (refusal !== null || needs === null) return refusal;
-  const missing = needs.paths.filter((path) => lacksPath(state, path));
+  const missing = needs.paths.filter((path) => state === null || lacksPath(state, path));
   if (missing.length === 0) return null;
   return `version ${needs.version} adds ${pathsText(missing)}, which the state of version ${version} lacks, but migrations[${needs.version}] is null: replace null with a function that assigns every new key`;
 }
 
-function missingStep({ versioning }: Code, stateVersion: number): string | null {
+export function missingStep({ versioning }: Code, stateVersion: number): string | null {
   // A classic state is converted to version 1 without a step.
   const from = Math.max(1, stateVersion);
   if (from >= versioning.oldest) return null;

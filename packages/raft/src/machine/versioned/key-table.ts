@@ -1,15 +1,13 @@
 /**
  * The results of the commands that had a `key`. They are replicated and saved like the state, but user code cannot see them.
- *
- * The table has a clock of its own, which only entries advance. A leader continues it from the latest entry by its monotonic clock, so
- * it pauses without a leader and across a restore, and no wall clock can make a key expire early.
+ * key-expiry.ts decides how long they stay.
  */
 import type { ByteReader, ByteWriter } from "../../core/bytes.js";
 
 export interface StoredKey {
   /** The key and the name of its command. */
   readonly id: string;
-  /** The table's time when the command ran, in milliseconds. */
+  /** The key clock when the command ran, or the key was last stored again, in milliseconds. */
   readonly at: number;
   readonly digest: number;
   /** The encoded result, with one character per byte. An array of bytes would take several times as much memory. */
@@ -45,17 +43,19 @@ export function textOf({ buffer, byteOffset, length }: Uint8Array, encoding: "ut
 }
 
 export class KeyTable {
-  time = 0;
   bytes = 0;
-  /** How many keys this instance has ever added. */
-  added = 0;
   #byId: Map<string, StoredKey> | null = null;
-  /** Oldest first, from `#head` on. A key that has expired and was used again is here twice. */
+  /** Oldest first, from `#head` on. A key that was stored again is here twice, and only its later record counts. */
   #queue: (StoredKey | undefined)[] = [];
   #head = 0;
 
-  get oldest(): StoredKey | undefined {
-    return this.#queue[this.#head];
+  get size(): number {
+    return this.#byId?.size ?? 0;
+  }
+
+  /** No key is older. Infinity if there is none. */
+  get oldestAt(): number {
+    return this.#queue[this.#head]?.at ?? Number.POSITIVE_INFINITY;
   }
 
   get newest(): StoredKey | undefined {
@@ -66,33 +66,43 @@ export class KeyTable {
     return this.#byId?.get(id);
   }
 
+  /** Oldest first. */
   all(): StoredKey[] {
-    return this.#queue.slice(this.#head) as StoredKey[];
+    return this.before(Number.POSITIVE_INFINITY);
   }
 
+  before(cutoff: number): StoredKey[] {
+    const queue = this.#queue as StoredKey[];
+    let end = this.#head;
+    while (end < queue.length && (queue[end] as StoredKey).at < cutoff) end += 1;
+    const keys = queue.slice(this.#head, end);
+    return queue.length - this.#head === this.size ? keys : keys.filter((key) => this.get(key.id) === key);
+  }
+
+  /** No key may be newer than this one. */
   add(key: StoredKey): void {
     this.#byId ??= new Map();
+    const earlier = this.#byId.get(key.id);
     this.#byId.set(key.id, key);
     this.#queue.push(key);
-    this.added += 1;
-    this.bytes += bytesOfKey(key);
-    this.time = Math.max(this.time, key.at);
+    this.bytes += bytesOfKey(key) - (earlier === undefined ? 0 : bytesOfKey(earlier));
   }
 
   dropOldest(): void {
-    const key = this.oldest;
+    const key = this.#queue[this.#head];
     if (key === undefined) return;
-    if (this.#byId?.get(key.id) === key) this.#byId.delete(key.id);
-    this.bytes -= bytesOfKey(key);
+    if (this.#byId?.get(key.id) === key) {
+      this.#byId.delete(key.id);
+      this.bytes -= bytesOfKey(key);
+    }
     this.#queue[this.#head++] = undefined;
     if (2 * this.#head < this.#queue.length) return;
     this.#queue = this.#queue.slice(this.#head);
     this.#head = 0;
   }
 
-  /** Advances the clock, and drops the keys from before `cutoff`. */
-  sweep(time: number, cutoff: number): void {
-    this.time = Math.max(this.time, time);
-    while ((this.oldest?.at ?? cutoff) < cutoff) this.dropOldest();
+  /** Drops the keys from before `cutoff`. */
+  sweep(cutoff: number): void {
+    while (this.oldestAt < cutoff) this.dropOldest();
   }
 }

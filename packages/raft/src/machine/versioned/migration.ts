@@ -7,6 +7,7 @@
 
 import type { PathRecord } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
+import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { MODIFIED_BUILT_IN, saveBuiltIns } from "../drafts/built-ins.js";
 import { checkState } from "../drafts/stored-tree.js";
 import { emptyLike, type SliceListener, TOO_LARGE } from "../values/capture.js";
@@ -17,37 +18,65 @@ import { localized } from "../values/realms.js";
 import { checkedMembers, decode } from "../values/round-trip.js";
 import { put, StateTree } from "../values/state-tree.js";
 import { entriesOf, haveOneType, InvalidValue, isObject, isPromise, kindOf } from "../values/values.js";
+import type { Cell } from "./cell.js";
 import type { VersionedDefinition } from "./definition.js";
 import { type Difference, differences } from "./difference.js";
 import { addedPaths, lacksPath, NO_KEYS, pathsText } from "./key-paths.js";
 import type { Migration } from "./options.js";
+import { Scope, type ScopeRules } from "./scope.js";
 import { cut, stateRecords } from "./snapshot.js";
+import { StagedBacklog } from "./staged-backlog.js";
+import type { Step } from "./steps.js";
 
 const RETURN_REMEDY = "either modify the state and return nothing, or leave it unchanged and return a new one";
 
 export interface Migrator {
-  readonly migrate: Migration;
-  readonly onCopied?: SliceListener | undefined;
   /** The version that it produces. */
   readonly version: number;
   /** The key paths that the old state has recorded. */
   readonly record: PathRecord | undefined;
+  readonly rules: ScopeRules;
+  /** Calls its argument under the time limit. Throws if that has overrun. */
+  readonly limited: (call: (stopwatch: Stopwatch) => void) => void;
+  readonly onCopied?: SliceListener | undefined;
+  /** False if the whole state is going to be logged anyway. */
+  readonly needsChanges?: boolean;
 }
 
 export interface Migrated {
   readonly tree: StateTree;
   /** Null if the whole state has to be logged. */
   readonly changes: readonly Change[] | null;
+  /** The changes to timers and events. */
+  readonly steps: readonly Step[];
 }
 
-/** Calls the migration once. Yields between the slices that it copies and checks. */
-export function* runMigration(
+/** Calls the migration to a version once, and leaves the cell unchanged. Yields between the slices that it copies and checks. */
+export function* migrateCell(definition: VersionedDefinition, cell: Cell, migrator: Migrator): Generator<null, Migrated> {
+  const migration = definition.versioning.migrations.get(migrator.version) as Migration;
+  const scope = new Scope(new StagedBacklog({ base: cell }), migrator.rules);
+  const migrate: Migration = (state) => {
+    let result: unknown;
+    migrator.limited((stopwatch) => {
+      result = stopwatch.time(() => definition.within(scope, () => migration.call(definition.repairContext, state), stopwatch));
+      stopwatch.checkTotal();
+    });
+    return result;
+  };
+  const { tree, changes } = yield* runMigration(definition, cell.tree, migrate, migrator);
+  const { excess, steps } = scope;
+  if (excess !== null) throw excess;
+  return { tree, changes, steps };
+}
+
+function* runMigration(
   { codec, initial, paths, versioning }: VersionedDefinition,
   tree: StateTree,
+  migrate: Migration,
   migrator: Migrator,
-): Generator<null, Migrated> {
+): Generator<null, Omit<Migrated, "steps">> {
   const root = yield* writableCopy(codec, tree, migrator.onCopied);
-  const result = withoutPollution(() => migrator.migrate(root));
+  const result = withoutPollution(() => migrate(root));
   const migrated = isNewState(result, root) ? localized(result as object) : root;
   const found = yield* differences(codec, tree.root, root);
   const expected = decode(codec, initial) as object;
@@ -85,7 +114,8 @@ export function* runMigration(
     );
   yield* checkState(migrated);
   const next = new StateTree(migrated, false);
-  return { tree: next, changes: found === null || migrated !== root ? null : checkedIfSmall(codec, next, found) };
+  const isWhole = found === null || migrated !== root || migrator.needsChanges === false;
+  return { tree: next, changes: isWhole ? null : checkedIfSmall(codec, next, found) };
 }
 
 /** Only new paths are required, because a command may have deleted an older one. */

@@ -37,7 +37,7 @@ export function checkVersioning(
     timers = 1_000_000,
     events = 100_000,
     keyMs = 3_600_000,
-    keyBytes = 128 * 1024 * 1024,
+    keyBytes = 160 * 1024 * 1024,
     keyResultBytes = 64 * 1024,
   } = readMachineOptions("limits", options.limits);
   const allowed = checkInteger("holdAtVersion", options.holdAtVersion ?? version, 1, version);

@@ -1,8 +1,10 @@
 /** Describes the items of a backlog to the program. */
+import { shown } from "../../runtime/api/given-options.js";
 import type { MachineCodec } from "../values/codec.js";
 import { splitCommand } from "../values/messages.js";
 import { decode } from "../values/round-trip.js";
 import type { Item } from "./backlog.js";
+import type { Cell } from "./cell.js";
 import type { PendingEvent, PendingTimer } from "./types.js";
 
 export function pendingTimer(codec: MachineCodec, { id, at, message }: Item): PendingTimer {
@@ -16,9 +18,17 @@ export function pendingEvent(codec: MachineCodec, event: Item): PendingEvent {
   return { id: event.id, key: keyOf(event), emittedAt: event.at, name, payload };
 }
 
-/** The stamp is random, so keys also differ between clusters, and after a backup has been restored. */
-export function keyOf({ stamp, id }: Item): string {
-  return `${stamp.toString(16).padStart(14, "0")}-${id}`;
+/** Both forms have a random part, so keys also differ between clusters, and after a backup has been restored. */
+export function keyOf({ stamp, id, key }: Item): string {
+  return key ?? `${stamp.toString(16).padStart(14, "0")}-${id}`;
+}
+
+/** Those of `keys` that belong to events of these cells. */
+export function pendingKeys(cells: Iterable<Cell>, keys: readonly string[]): string[] {
+  const [asked, found] = [new Set(keys), [] as string[]];
+  for (const { events } of cells)
+    for (const { key } of events.items.values()) if (key !== undefined && asked.has(key)) found.push(key);
+  return found;
 }
 
 export function nameOf({ message }: Item): string {
@@ -27,4 +37,9 @@ export function nameOf({ message }: Item): string {
 
 function split(message: Uint8Array): NonNullable<ReturnType<typeof splitCommand>> {
   return splitCommand(message) as NonNullable<ReturnType<typeof splitCommand>>;
+}
+
+/** Follows "a timer" or "an event" in a message. */
+export function ofObject(name: string | undefined): string {
+  return name === undefined ? "" : ` of the object ${shown(name)}`;
 }

@@ -12,26 +12,30 @@ import type { MachineCodec } from "../values/codec.js";
 import { checkSlice, decode, roundTrip } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
 import { type Kind, kindOfCopy, pathTo } from "../values/values.js";
-import { Backlog, type Item } from "./backlog.js";
+import type { Item } from "./backlog.js";
+import { Cell, type CellContents } from "./cell.js";
+import { decodeChanges, decodeEffects, encodeChanges, encodeEffects } from "./entries.js";
+import { readKey, textOf, writeKey } from "./key-table.js";
 import {
-  decodeChanges,
-  decodeEffects,
-  encodeChanges,
-  encodeEffects,
+  decodeSteps,
+  encodeSteps,
+  type Hold,
+  PATHS_FORMAT,
+  type Put,
   readPathRecord,
   type Step,
   writePathRecord,
-} from "./entries.js";
-import { KeyTable, readKey, writeKey } from "./key-table.js";
+} from "./steps.js";
 
-/** The entry format in which commands share an entry. */
-export const BATCH_FORMAT = 3;
-/** The entry format in which a state records its key paths, and can hold Temporal values. */
-export const PATHS_FORMAT = 4;
+/** The cutoff of the next sweep, and the time of the key clock at which it was logged (key-expiry.ts). */
+export interface PlannedSweep {
+  readonly at: number;
+  readonly cutoff: number;
+}
 
-/** The replicated fields of a versioned machine, besides its state, timers, events and keys. */
+/** The replicated fields of a versioned machine, besides its cells. */
 export interface Header {
-  /** 0 until the initial or converted state has been logged. */
+  /** 0 until the initial or converted state has been logged. In a shard, no object has a higher version. */
   version: number;
   /** The stamp of the last entry, or 0. */
   stamp: number;
@@ -39,28 +43,53 @@ export interface Header {
   convertedAt: number;
   /** The newest format of an applied entry: 2 for moves, 3 for batches, and 4 for key paths. A leader continues in it. */
   entryFormat: number;
+  /** The key clock, in milliseconds. */
+  keyTime: number;
   /** Present from entry format 4 on. It can be of an earlier version than the state. */
   record?: PathRecord | undefined;
+  planned?: PlannedSweep | undefined;
+  hold?: Hold | undefined;
 }
 
-export interface SnapshotContents {
+export function newHeader(): Header {
+  return { version: 0, stamp: 0, convertedAt: 0, entryFormat: 1, keyTime: 0 };
+}
+
+/** What every versioned machine has besides its cells. */
+export interface MachineContents {
   readonly header: Header;
-  /** Null while the state is still the definition's `initial`, which is not replicated. */
-  readonly state: Capture | null;
-  readonly timers: Backlog;
-  readonly events: Backlog;
-  readonly keys: KeyTable;
-  /** The parts of a new state that have been applied so far. */
-  readonly parts: readonly Uint8Array[];
+  /** The state that a missing object starts with. */
+  readonly initial: Uint8Array | null;
+  /** The parts that have been applied so far, of an object or of that state. */
+  readonly puts: readonly Put[];
 }
 
-const FORMAT = 1;
+/** The number after a snapshot's prefix. */
+export const SNAPSHOT_FORMATS = { snapshot: 1, shard: 2 } as const;
 const CHUNK_BYTES = 1024 * 1024;
-const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7, steps: 8, keys: 9, paths: 10 } as const;
+export const RECORD = {
+  header: 1,
+  root: 2,
+  slice: 3,
+  timers: 4,
+  events: 5,
+  part: 6,
+  end: 7,
+  steps: 8,
+  keys: 9,
+  paths: 10,
+  /** The others need entry format 4. */
+  ownSteps: 11,
+  keyedEvents: 12,
+  object: 13,
+  shard: 14,
+  packed: 15,
+} as const;
 const RECORD_HEADER_BYTES = 5;
 const ITEM_RECORD_BYTES = 128 * 1024;
 const STEPS_PER_RECORD = 1024;
 const EMPTY = new Uint8Array(0);
+export const END: Uint8Array = record(RECORD.end, EMPTY);
 
 /** Cuts bytes into chunks of the size that a snapshot should have. */
 export function cut(bytes: Uint8Array, size = CHUNK_BYTES): Uint8Array[] {
@@ -69,36 +98,75 @@ export function cut(bytes: Uint8Array, size = CHUNK_BYTES): Uint8Array[] {
   return chunks;
 }
 
-function record(kind: number, bytes: Uint8Array): Uint8Array {
+export function record(kind: number, bytes: Uint8Array): Uint8Array {
   const writer = new ByteWriter(RECORD_HEADER_BYTES + bytes.length);
   writer.u8(kind);
   writer.blob(bytes);
   return writer.finish();
 }
 
-/** Captures everything that can change before it returns. */
+/** The snapshot of a machine with one cell, whose state is null while it is still the definition's `initial`. */
 export function writeSnapshot(
   codec: MachineCodec,
-  { header, state, timers, events, keys, parts }: SnapshotContents,
+  machine: MachineContents,
+  cell: CellContents,
+  parts: readonly Uint8Array[],
+): Iterable<Uint8Array> {
+  return chunksOf([
+    machineRecords("snapshot", machine, cell),
+    cell.id === 0 && !cell.isDestroyed ? [] : [objectRecord(cell)],
+    itemRecords(cell),
+    [...parts].values().map((part) => record(RECORD.part, part)),
+    cell.state === null ? [] : treeRecords(codec, cell.state, false),
+    [END],
+  ]);
+}
+
+export function* chunksOf(records: readonly Iterable<Uint8Array>[]): Generator<Uint8Array, void> {
+  for (const some of records) for (const each of some) yield* each.length > CHUNK_BYTES ? cut(each) : [each];
+}
+
+/** The start of a snapshot. It captures everything that can change before it returns. */
+export function machineRecords(
+  source: keyof typeof SNAPSHOT_FORMATS,
+  { header, initial, puts }: MachineContents,
+  { nextTimerId = 1, nextEventId = 1, state = null }: Partial<CellContents> = {},
 ): Iterable<Uint8Array> {
   const fields = new ByteWriter();
-  for (const value of [header.version, header.stamp, header.convertedAt, timers.nextId, events.nextId]) fields.u64(value);
+  for (const value of [header.version, header.stamp, header.convertedAt, nextTimerId, nextEventId]) fields.u64(value);
   // Without this byte, a classic member of 0.13.0 would take an unconverted state for an empty one. With it, that member stops. Any
   // member of that release stops if the byte is above 1.
   if (header.entryFormat > 1 || (header.version === 0 && state !== null)) fields.u8(header.entryFormat - 1);
-  if (keys.time > 0) fields.u64(keys.time);
-  const records = [
-    [Uint8Array.of(...SNAPSHOT_PREFIX, FORMAT, ...record(RECORD.header, fields.finish()))],
-    pathRecords(header.record),
-    listRecords(RECORD.timers, Array.from(timers.items.values()), writeItem),
-    listRecords(RECORD.events, Array.from(events.items.values()), writeItem),
-    listRecords(RECORD.keys, keys.all(), writeKey),
-    [...parts].values().map((part) => record(RECORD.part, part)),
-    state === null ? [record(RECORD.end, EMPTY)] : stateRecords(codec, state, false),
-  ];
-  return (function* () {
-    for (const some of records) for (const each of some) yield* each.length > CHUNK_BYTES ? cut(each) : [each];
-  })();
+  if (header.keyTime > 0) fields.u64(header.keyTime);
+  const { hold, planned } = header;
+  const steps: Step[] = [];
+  if (hold !== undefined) steps.push({ kind: "hold", hold });
+  if (planned !== undefined) steps.push({ kind: "sweep", time: planned.at, cutoff: 0, next: planned.cutoff });
+  if (initial !== null) steps.push({ kind: "put", form: "initial", isFirst: true, isLast: true, bytes: initial });
+  const start = Uint8Array.of(...SNAPSHOT_PREFIX, SNAPSHOT_FORMATS[source], ...record(RECORD.header, fields.finish()));
+  const stepRecords = [...steps, ...puts].values().map((step) => record(RECORD.ownSteps, encodeSteps([step])));
+  return [[start], pathRecords(header.record), stepRecords].values().flatMap((records) => records);
+}
+
+/** The records of an object that precede its state. */
+export function* objectRecords(cell: CellContents): Generator<Uint8Array, void> {
+  yield objectRecord(cell);
+  yield* itemRecords(cell);
+}
+
+function objectRecord({ name = "", id, isDestroyed, version, nextTimerId, nextEventId }: CellContents): Uint8Array {
+  const writer = new ByteWriter();
+  writer.text(name);
+  writer.u8(Number(isDestroyed));
+  for (const value of [id, version, nextTimerId, nextEventId]) writer.u64(value);
+  return record(RECORD.object, writer.finish());
+}
+
+function* itemRecords({ timers, events, keys }: CellContents): Generator<Uint8Array, void> {
+  yield* listRecords(RECORD.timers, timers, writeItem);
+  if (events.some(({ key }) => key !== undefined)) yield* listRecords(RECORD.keyedEvents, events, writeKeyedItem);
+  else yield* listRecords(RECORD.events, events, writeItem);
+  yield* listRecords(RECORD.keys, keys, writeKey);
 }
 
 function writeItem(writer: ByteWriter, { id, at, stamp, message }: Item): void {
@@ -106,6 +174,16 @@ function writeItem(writer: ByteWriter, { id, at, stamp, message }: Item): void {
   writer.u64(at);
   writer.u64(stamp);
   writer.blob(message);
+}
+
+export function writeKeyedItem(writer: ByteWriter, item: Item): void {
+  writeItem(writer, item);
+  writer.blob(Buffer.from(item.key ?? ""));
+}
+
+export function readItem(reader: ByteReader, hasKey: boolean): Item {
+  const [id, at, stamp, message] = [reader.u64(), reader.u64(), reader.u64(), reader.blob().slice()];
+  return { id, at, stamp, message, key: (hasKey && textOf(reader.blob(), "latin1")) || undefined };
 }
 
 function* listRecords<Each>(
@@ -141,8 +219,8 @@ export function* stepRecords(steps: readonly Step[]): Generator<Uint8Array, void
   }
 }
 
-/** The records of a state, followed by the end. With `isChecked`, throws InvalidValue for a value that the codec would change. */
-export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: boolean): Generator<Uint8Array, void> {
+/** The records of a state. With `isChecked`, throws InvalidValue for a value that the codec would change. */
+export function* treeRecords(codec: MachineCodec, capture: Capture, isChecked: boolean): Generator<Uint8Array, void> {
   function* sliceRecords(container: object, path: readonly unknown[], name: string): Generator<Uint8Array, void> {
     const kind = kindOfCopy(container) as Kind;
     let length = 0;
@@ -159,25 +237,40 @@ export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: 
   yield record(RECORD.root, isChecked ? roundTrip(codec, root, "state").bytes : codec.encode(root));
   if (copy === TOO_LARGE) yield* sliceRecords(capture.root, [], "state");
   capture.release();
-  yield record(RECORD.end, EMPTY);
 }
 
-/** Reads a snapshot or a state, from chunks of any size. */
+/** Like `treeRecords`, followed by the end. */
+export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: boolean): Generator<Uint8Array, void> {
+  yield* treeRecords(codec, capture, isChecked);
+  yield END;
+}
+
+export interface ReaderOptions {
+  /** If present, it replaces the name in the records, because a group can be restored under another one. */
+  readonly name?: string | undefined;
+  /** Receives the records that only a shard has. It also sees the start of each object, after `cell` has been replaced. */
+  readonly onShardRecord?: (kind: number, bytes: Uint8Array) => void;
+}
+
+/** Reads a snapshot, a state or an object, from chunks of any size. */
 export class RecordReader {
-  readonly header: Header = { version: 0, stamp: 0, convertedAt: 0, entryFormat: 1 };
-  readonly timers = new Backlog();
-  readonly events = new Backlog();
-  readonly keys = new KeyTable();
+  readonly header = newHeader();
+  /** The cell that is being read. */
+  cell: Cell;
+  hasState = false;
+  /** The steps to apply once everything has been read. */
   readonly steps: Step[] = [];
-  tree: StateTree | null = null;
   /** The new state that was being logged when the snapshot was taken. */
   incoming: IncomingState | null = null;
   readonly #codec: MachineCodec;
+  readonly #options: ReaderOptions;
   readonly #parser: StreamParser;
 
-  constructor(codec: MachineCodec, source: "snapshot" | "state") {
+  constructor(codec: MachineCodec, source: keyof typeof SNAPSHOT_FORMATS | "state", options: ReaderOptions = {}) {
     this.#codec = codec;
-    this.#parser = new StreamParser(this.#read(source === "snapshot"));
+    this.#options = options;
+    this.cell = new Cell(options.name);
+    this.#parser = new StreamParser(this.#read(source));
   }
 
   /** The chunk must not be modified afterwards. */
@@ -186,9 +279,8 @@ export class RecordReader {
     if (isLast) this.#parser.finish();
   }
 
-  *#read(isSnapshot: boolean): Generator<number, void, Uint8Array> {
-    const format = isSnapshot ? (yield SNAPSHOT_PREFIX.length + 1).at(-1) : FORMAT;
-    if (format !== FORMAT) throw new Error(`the machine's snapshot has format ${format}: upgrade Quorate on this member`);
+  *#read(source: keyof typeof SNAPSHOT_FORMATS | "state"): Generator<number, void, Uint8Array> {
+    if (source !== "state") checkFormat((yield SNAPSHOT_PREFIX.length + 1).at(-1), SNAPSHOT_FORMATS[source]);
     for (;;) {
       const head = new ByteReader(yield RECORD_HEADER_BYTES);
       const kind = head.u8();
@@ -198,37 +290,64 @@ export class RecordReader {
   }
 
   #take(kind: number, bytes: Uint8Array): void {
-    const { header, tree } = this;
+    const { header, cell } = this;
     const reader = new ByteReader(bytes);
     if (kind === RECORD.header) {
       Object.assign(header, { version: reader.u64(), stamp: reader.u64(), convertedAt: reader.u64() });
-      this.timers.nextId = reader.u64();
-      this.events.nextId = reader.u64();
+      cell.timers.nextId = reader.u64();
+      cell.events.nextId = reader.u64();
       if (reader.remaining > 0) header.entryFormat = reader.u8() + 1;
       if (header.entryFormat > PATHS_FORMAT)
         throw new Error(`the machine's log has entry format ${header.entryFormat}: upgrade Quorate on this member`);
-      if (reader.remaining > 0) this.keys.time = reader.u64();
+      if (reader.remaining > 0) header.keyTime = reader.u64();
     } else if (kind === RECORD.paths) {
       header.record = readPathRecord(reader);
     } else if (kind === RECORD.keys) {
-      while (reader.remaining > 0) this.keys.add(readKey(reader));
+      while (reader.remaining > 0) cell.keys.add(readKey(reader));
     } else if (kind === RECORD.root) {
-      this.tree = new StateTree(decode(this.#codec, bytes) as object, true);
-    } else if (kind === RECORD.slice && tree !== null) {
-      for (const change of decodeChanges(this.#codec, bytes)) tree.apply(change, true);
-    } else if (kind === RECORD.timers || kind === RECORD.events) {
-      const backlog = kind === RECORD.timers ? this.timers : this.events;
-      while (reader.remaining > 0)
-        backlog.add({ id: reader.u64(), at: reader.u64(), stamp: reader.u64(), message: reader.blob().slice() });
+      cell.tree = new StateTree(decode(this.#codec, bytes) as object, true);
+      this.hasState = true;
+    } else if (kind === RECORD.slice && this.hasState) {
+      for (const change of decodeChanges(this.#codec, bytes)) cell.tree.apply(change, true);
+    } else if (kind === RECORD.timers || kind === RECORD.events || kind === RECORD.keyedEvents) {
+      const backlog = kind === RECORD.timers ? cell.timers : cell.events;
+      while (reader.remaining > 0) backlog.add(readItem(reader, kind === RECORD.keyedEvents));
     } else if (kind === RECORD.steps) {
       this.steps.push(...(decodeEffects(bytes.slice())?.steps ?? []));
+    } else if (kind === RECORD.ownSteps) {
+      this.steps.push(...decodeSteps(bytes));
     } else if (kind === RECORD.part) {
       this.incoming ??= new IncomingState(this.#codec);
       this.incoming.push(bytes, false);
+    } else if (kind === RECORD.object) {
+      this.#beginObject(reader);
+      this.#options.onShardRecord?.(kind, bytes);
+    } else if ((kind === RECORD.shard || kind === RECORD.packed) && this.#options.onShardRecord !== undefined) {
+      this.#options.onShardRecord(kind, bytes);
     } else {
       throw new Error(`the machine's data has an unexpected record of kind ${kind}`);
     }
   }
+
+  #beginObject(reader: ByteReader): void {
+    const name = reader.text(0xffff);
+    const cell = new Cell("name" in this.#options ? this.#options.name : name);
+    Object.assign(cell, { isDestroyed: reader.flag(), id: reader.u64(), version: reader.u64() });
+    cell.timers.nextId = reader.u64();
+    cell.events.nextId = reader.u64();
+    this.cell = cell;
+    this.hasState = false;
+  }
+}
+
+function checkFormat(format: number | undefined, expected: number): void {
+  if (format === expected) return;
+  if (format === SNAPSHOT_FORMATS.shard)
+    throw new Error(
+      "the snapshot is that of a shard, which holds many objects: restore it on a host that has their kind in objects",
+    );
+  if (format === SNAPSHOT_FORMATS.snapshot) throw new Error("the snapshot is that of a single machine, not of a shard");
+  throw new Error(`the machine's snapshot has format ${format}: upgrade Quorate on this member`);
 }
 
 /** A new state whose parts are being applied. It keeps the parts, because a snapshot that is taken meanwhile must contain them. */
@@ -250,6 +369,6 @@ export class IncomingState {
   push(part: Uint8Array, isLast: boolean): StateTree | null {
     this.parts.push(part);
     this.#reader.push(part, isLast);
-    return isLast ? this.#reader.tree : null;
+    return isLast && this.#reader.hasState ? this.#reader.cell.tree : null;
   }
 }

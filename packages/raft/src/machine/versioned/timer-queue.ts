@@ -35,13 +35,10 @@ export class TimerQueue {
     this.#loading = backlog.items.values();
   }
 
-  /** Updates the queue from the backlog, and returns when it next has work. Call it only between batches. */
+  /** Updates the queue from the backlog, and returns when it next has work. */
   refresh(now: number): number {
     const { items, nextId } = this.#backlog;
-    // Waiting for as long as the timer is overdue doubles the delay with each attempt.
-    for (const timer of this.#taken.splice(0))
-      if (items.has(timer.id))
-        this.#heap.push(queued(timer, now + Math.min(Math.max(now - timer.at, MIN_RETRY_MS), MAX_RETRY_MS)));
+    for (const timer of this.#taken.splice(0)) if (items.has(timer.id)) this.#heap.push(queued(timer, retryAt(timer.at, now)));
     if (this.#heap.size + this.#slow.size > 2 * items.size + SLACK) {
       this.#heap = new Heap();
       this.#slow = new Heap();
@@ -89,6 +86,11 @@ export class TimerQueue {
   markSlow(timer: Item): void {
     this.#slowCommands.add(nameOf(timer));
   }
+}
+
+/** Waiting for as long as a timer is overdue doubles the delay with each attempt. */
+export function retryAt(dueAt: number, now: number): number {
+  return now + Math.min(Math.max(now - dueAt, MIN_RETRY_MS), MAX_RETRY_MS);
 }
 
 /** Timers with the same deadline fire in the order in which they were set. */

@@ -108,9 +108,9 @@ export interface VersioningOptions<State, Events, Migrations = MachineMigrations
     readonly timers?: number;
     /** The number of unhandled events. Default: 100,000. They are also limited to 256 MiB. */
     readonly events?: number;
-    /** How long the result of a call with a `key` is stored. Default: an hour. */
+    /** How long the result of a call with a `key` counts. The key of an event also counts for as long as the event is pending. Default: an hour. */
     readonly keyMs?: number;
-    /** The memory for all stored keys and results. Default: 128 MiB. */
+    /** The memory for all stored keys and results. Expired keys take up to a quarter of `keyMs` to be dropped. Default: 160 MiB. */
     readonly keyBytes?: number;
     /** The size of one stored result. Default: 64 KiB. */
     readonly keyResultBytes?: number;
@@ -152,6 +152,15 @@ export interface CommandContext<Commands, Events> {
    * ```
    */
   emit<Name extends keyof Events & string>(name: Name, payload: Events[Name]): void;
+  /**
+   * Deletes the object's state and timers if the command succeeds. Its events are still handled, and its keys still count. A later
+   * command starts from `initial`. It throws if the machine does not run as an object.
+   *
+   * ```ts
+   * this.destroy();
+   * ```
+   */
+  destroy(): void;
 }
 
 /** A timer that has not fired. */
@@ -187,11 +196,10 @@ export interface RepairContext
    */
   timers(): Iterable<PendingTimer>;
   /**
-   * Iterates over the unhandled events in the order of their IDs, without those that this function has emitted. To rewrite an event,
-   * drop it and emit another, which has a new key.
+   * Iterates over the unhandled events in the order of their IDs, without those that this function has emitted.
    *
    * ```ts
-   * for (const event of this.events()) if (event.name === "sold" && this.dropEvent(event.id)) this.emit("booked", event.payload);
+   * for (const event of this.events()) if (event.name === "viewed") this.dropEvent(event.id);
    * ```
    */
   events(): Iterable<PendingEvent>;
@@ -203,6 +211,14 @@ export interface RepairContext
    * ```
    */
   dropEvent(id: number): boolean;
+  /**
+   * Changes an event's name and payload, and keeps its place in the order and its key. Returns false if the event is not pending.
+   *
+   * ```ts
+   * for (const event of this.events()) if (event.name === "sold") this.rewriteEvent(event.id, "booked", event.payload);
+   * ```
+   */
+  rewriteEvent(id: number, name: string, payload: unknown): boolean;
 }
 
 /** Options that apply to every call of a `MachineAdmin`. */
@@ -216,7 +232,7 @@ export interface PageOptions {
   readonly limit?: number;
 }
 
-/** The result of `admin`. Any member can list. The other methods fail with `notLeader` unless the node is the leader. */
+/** The result of `admin`. Only `repair` must run on the leader, and fails with `notLeader` elsewhere. */
 export interface MachineAdmin<State> {
   /**
    * Lists pending timers in the order of their IDs.
@@ -314,7 +330,10 @@ export type EventHandlers<Events, Context = EventContext> = {
 
 /** Options of `handle`. */
 export interface HandleOptions {
-  /** The number of handlers that may run at once. Event names share them fairly. Default 16. */
+  /**
+   * The number of handlers that may run at once. Event names share them fairly. With 1, events are handled strictly in order,
+   * so a failing one holds up all later ones. Default 16, or 1 for objects.
+   */
   readonly concurrency?: number;
   /** An attempt that takes longer is aborted and retried. Default 60,000. */
   readonly timeoutMs?: number;
@@ -324,7 +343,16 @@ export interface HandleOptions {
    * Called after each failed attempt. By default, up to three failures per event name and minute go to the node's `logger`, or
    * become process warnings if it has none.
    */
-  readonly onError?: (error: unknown, event: { readonly name: string; readonly key: string; readonly attempt: number }) => void;
+  readonly onError?: (
+    error: unknown,
+    event: {
+      readonly name: string;
+      readonly key: string;
+      readonly attempt: number;
+      /** The name of the object that has emitted the event, without its kind. */
+      readonly object?: string;
+    },
+  ) => void;
 }
 
 /** The result of `handle`. */

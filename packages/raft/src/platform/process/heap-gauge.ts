@@ -8,7 +8,7 @@ import { constants, type PerformanceEntry, PerformanceObserver, performance } fr
 import v8 from "node:v8";
 import { isAmple } from "../../runtime/api/heap-policy.js";
 import type { HeapGauge } from "../../runtime/ports.js";
-import { HEAP_LIMIT } from "./heap-limit.js";
+import { HEAP_LIMIT, MEMORY_LIMIT } from "./heap-limit.js";
 
 /**
  * Notifications wait for the event loop, and the old generation gathers new garbage meanwhile. A collection is ignored if the thread
@@ -22,7 +22,7 @@ const MAX_DELAY_MS = 50;
 const OBSERVE_MS = 5000;
 
 export function createHeapGauge(): HeapGauge {
-  if (HEAP_LIMIT === Number.POSITIVE_INFINITY) return { read: () => null, close: () => undefined };
+  if (HEAP_LIMIT === Number.POSITIVE_INFINITY) return { memoryLimit: MEMORY_LIMIT, read: () => null, close: () => undefined };
   let observer: PerformanceObserver | null = null;
   let observesUntil: number | null = null;
   let live = 0;
@@ -46,6 +46,7 @@ export function createHeapGauge(): HeapGauge {
     observer?.observe({ entryTypes: ["gc"] });
   };
   return {
+    memoryLimit: MEMORY_LIMIT,
     read() {
       measure(observer?.takeRecords() ?? []);
       const used = v8.getHeapStatistics().used_heap_size;

@@ -15,6 +15,9 @@ const MAX_YOUNG_SHARE = 0.09;
  */
 const CALL_BYTES = { node: 4096, host: 2 * 8192 };
 
+/** The memory of the machine, or the limit of its container, in bytes. */
+export const MEMORY_LIMIT: number = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+
 /** In bytes. It is infinite on Bun and Deno, which imitate node:v8 with figures that do not say when the process runs out of memory. */
 export const HEAP_LIMIT =
   "bun" in process.versions || "deno" in process.versions
@@ -23,7 +26,7 @@ export const HEAP_LIMIT =
         totalMib: v8.getHeapStatistics().heap_size_limit / MIB,
         flags: [process.env["NODE_OPTIONS"] ?? "", ...process.execArgv].join(" "),
         youngMib: resourceLimits.maxYoungGenerationSizeMb,
-        memoryMib: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY) / MIB,
+        memoryMib: MEMORY_LIMIT / MIB,
       });
 
 /** Fills in limits on pending calls that keep those calls within a quarter of the heap. */

@@ -37,7 +37,7 @@ export interface MachineStatus {
   readonly version: number;
   /**
    * The version of the state. It is 0 until the initial state has been logged, or until a classic state has been converted and
-   * this member has dropped the log before the conversion.
+   * this member has dropped the log before the conversion. In a shard, it is the lowest version of any object.
    */
   readonly stateVersion: number;
   /** The number of timers that have not fired. */
@@ -51,6 +51,43 @@ export interface MachineStatus {
    * has started to send the migrated state.
    */
   readonly migratingTo?: number;
+  /** Only for a shard: its objects, roughly the memory that they take in bytes, and how many of them have yet to be migrated. */
+  readonly objects?: { readonly count: number; readonly bytes: number; readonly unmigrated: number };
+}
+
+/** An event or a due timer that has not completed. Only a leader knows of the attempts. */
+export interface Stuck {
+  /** The object's name, without its kind. Null for any other group. */
+  readonly object: string | null;
+  readonly what: "event" | "timer";
+  readonly id: number;
+  /** The name of the event, or of the timer's command. */
+  readonly name: string;
+  /** When the event was emitted or the timer was due, in milliseconds since the epoch. */
+  readonly since: number;
+  /** 0 for an overdue event for which no handler has failed. */
+  readonly attempts: number;
+  readonly error: string;
+}
+
+/** What a host does with a shard besides running it like any other group. */
+export interface ShardPort {
+  /** Does a slice of local housekeeping, such as freeing swept keys. */
+  tidy(): void;
+  /** Calls `wake` while an entry that changes the object is being applied. Returns a function that ends this. */
+  watch(object: string, wake: () => void): () => void;
+  /**
+   * Receives the chunks of `exportObject` on the leader's host. Once the last has been pushed, `command` stores them as the object of
+   * this name. While that is in progress, the command is refused with `notLeader`, and must be repeated on the same replica.
+   */
+  receive(object: string, mayReplace: boolean): ObjectReceiver;
+}
+
+export interface ObjectReceiver {
+  readonly command: Uint8Array;
+  push(chunk: Uint8Array, isLast: boolean): void;
+  /** Frees the object. */
+  close(): void;
 }
 
 export const MAX_PATH_BYTES: number = 16 * 1024;
@@ -64,8 +101,6 @@ export interface PathRecord {
 
 export interface Executor {
   readonly code: CodeVersion;
-  /** The name of the object that this instance belongs to, without its kind. Undefined for any other group or node. */
-  readonly objectName?: string | undefined;
   /** Why this code may neither run commands nor serve reads on the applied state, or null if it may. Requests ask `Group.refusal`. */
   readonly refusal: string | null;
   /** Whether the reason is that the code lacks a step or has other key paths (machine/versioned/fitness.ts). */
@@ -90,8 +125,18 @@ export interface Executor {
   readonly startVersion: number | null;
   /** How many accesses to the state have thrown `migrationPending`. The node compares it, because a query can catch the error. */
   readonly refusedReads: number;
-  /** Whether the results of commands with a `key` are stored. */
-  readonly hasKeys?: boolean;
+  /** The time after which all keys that are stored now will be gone, unless their events are pending. Null if there are none. */
+  readonly keysExpireInMs?: number | null;
+  /** The version that code needs to run on a shard, which can be above that of its objects. Ask `neededVersion`. */
+  readonly highestVersion?: number | undefined;
+  /** Present for a shard. */
+  readonly shard?: ShardPort | undefined;
+  /** An object with its timers, events and keys, for `ShardPort.receive`. Null if it is missing. Only a shard needs the name. */
+  exportObject?(name?: string): Iterable<Uint8Array> | null;
+  /** Those of the keys whose events are pending. */
+  pendingEvents?(keys: readonly string[]): readonly string[];
+  /** Up to `limit` events and timers that are failing or overdue, at most one of each per object. `object` selects one of a shard. */
+  stuck?(limit: number, object?: string): readonly Stuck[];
   /** How long the oldest unhandled event has waited, or 0 if there is none. */
   oldestEventMs?(): number;
   /** The error in a command's result if the leader has refused the command, or null. */
@@ -107,6 +152,11 @@ export interface Executor {
   warnings(): readonly string[];
   /** Starts the leader's work. The node calls it again in each term, and after a batch could not be appended. */
   lead(context: LeaderContext): MachineLeader;
+}
+
+/** Code with a lower version is outdated. */
+export function neededVersion(executor: Executor): number {
+  return executor.highestVersion ?? executor.status().stateVersion;
 }
 
 /** The migration that must run before this member's code may use the state, or null. A member that has one is *ahead*. */
@@ -133,8 +183,17 @@ export interface LeaderContext {
   readonly name: string;
   /** True for a group of a host, which can be created in the middle of a deploy. */
   readonly isHosted?: boolean;
-  /** Present for an object. */
-  readonly objectName?: string | undefined;
+  /** Identifies the group in the keys of its events (event-keys.ts). */
+  readonly sender?: number;
+  /** Differs between a group and one that was restored from its backup. */
+  readonly lineage?: number;
+  /**
+   * Asks the senders of events, and calls back with the keys of those that may still be pending. Absent without a host, where a machine
+   * can only look at its own events.
+   */
+  readonly findPending?: ((keys: readonly string[], done: (pending: ReadonlySet<string>) => void) => void) | undefined;
+  /** Why a shard must create no object, or null. */
+  obstacleToObjects?(): string | null;
   readonly maxEntryBytes: number;
   /** Once the entries of a batch have this size, its remaining commands are refused. */
   readonly maxBatchBytes?: number;
@@ -176,8 +235,10 @@ export interface MachineLeader {
    * when a batch could begin, with the same `isAhead`.
    */
   idleMs(isAhead?: boolean): number;
-  /** Milliseconds until a batch should drop expired keys, by `LeaderContext.now`. Call it like `idleMs`. */
+  /** Milliseconds until a batch should expire keys or a hold, by `LeaderContext.now`. Call it like `idleMs`. */
   sweepMs?(): number;
+  /** The last entry of a leader that is closing, which logs the key clock. Null if there are no keys. Call it like `begin`. */
+  closingEntry?(isAhead: boolean): Uint8Array | null;
   /** Whether a batch may start or continue now, although entries of this leader's earlier batches are not applied yet. */
   mayRunAhead(): boolean;
   /**

@@ -18,12 +18,15 @@ export interface NamedCalls {
   /** Describes the command or query that a message names, if the definition lacks it. Otherwise null. */
   missing(kind: "command" | "query", message: Command): string | null;
   timeLimitOf(message: Uint8Array): NonNullable<ReadOptions["timeLimit"]>;
-  /** A command to commit before the first query, if the machine still has its own initial state instead of the logged one. */
-  barrierOf(machine: object): Uint8Array | null;
+  /** A command to commit before a query: if the machine still has its own initial state, or the object has yet to be migrated. */
+  barrierOf(machine: object, message: Uint8Array): Uint8Array | null;
+  /** Tells the object of a query from its predecessors and successors. */
+  idOf(machine: object, message: Uint8Array): number;
   /** Never throws: an error of the query is encoded in the result. `peers` is present if the result may be sent to one. */
   query(machine: object, message: Uint8Array, stopwatch?: Stopwatch, peers?: PeerVersions): Uint8Array;
   digestOf(result: Uint8Array): string;
-  inspect(machine: object): MachineInspection;
+  /** `object` selects one of a shard. Returns null if that is missing. */
+  inspect(machine: object, object: string | undefined): MachineInspection | null;
 }
 
 /** Values are JSON in the format of the default codec, and times are in ISO 8601. */
@@ -42,6 +45,11 @@ export interface MachineInspection {
   }[];
   /** Whether any value was abbreviated, or any timer or event left out. */
   readonly truncated: boolean;
+}
+
+/** What a watch has seen: a result, and the ID of the object that gave it. */
+export function watchDigestOf(calls: NamedCalls, result: Uint8Array, id: number): string {
+  return `${calls.digestOf(result)}${id === 0 ? "" : id.toString(36)}`;
 }
 
 /** Returns undefined for a byte-level state machine. */

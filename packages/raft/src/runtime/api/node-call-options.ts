@@ -40,6 +40,14 @@ const KEY: OptionRule = {
     typeof value === "string" && value !== "" && value.length <= MAX_KEY_LENGTH && !/\p{Surrogate}/u.test(value),
 };
 
+export const MAX_LISTED = 1_000_000;
+/** No name has more characters, and none of them takes more than three bytes. */
+export const MAX_NAME_PART_LENGTH = 255;
+const NAME_PART: OptionRule = {
+  values: `a string of at most ${MAX_NAME_PART_LENGTH} characters of valid Unicode`,
+  accepts: (value) => STRING.accepts(value) && (value as string).length <= MAX_NAME_PART_LENGTH,
+};
+
 const INDEX = wholeFrom(0);
 const PRECONDITION = notNull(INDEX);
 const POSITIVE = wholeFrom(1);
@@ -86,7 +94,7 @@ const NODE_CALL_OPTIONS = {
   "host.backup": { local: BOOLEAN, onProgress: FUNCTION, signal: SIGNAL },
   "host.restore": { force: BOOLEAN, onProgress: FUNCTION, signal: SIGNAL },
   locate: { ...REQUEST, refresh: BOOLEAN },
-  list: REQUEST,
+  list: { ...REQUEST, prefix: NAME_PART, after: NAME_PART, limit: wholeFrom(1, MAX_LISTED) },
   retire: { ...REQUEST, onProgress: FUNCTION },
   cancelRetirement: REQUEST,
   rebuildReplica: REQUEST,

@@ -7,13 +7,21 @@ import type { StateMachine } from "./state-machine.js";
 /** A symbol keeps it out of a definition's public methods. */
 export const KIND: unique symbol = Symbol.for("quorate.objectKind");
 
+const DEFAULT_SHARDS = 16;
+const MAX_SHARDS = 1024;
+
 export interface KindHooks<Calls = unknown> {
-  /** Creates an instance with the initial state, for the object of this name. */
+  /** Creates an instance with the initial state, for an object that has a group of its own. */
   create(name: string): StateMachine;
+  /** Creates an empty shard. `budget` returns how much memory its unpacked objects may take, in bytes. */
+  createShard(budget: () => number): StateMachine;
+  /** True if it has `holdAtVersion`, but no initial state of that version. */
+  readonly lacksHeldInitial: boolean;
   /** Whether a command's result is a value, as opposed to an error. */
   isSuccess(result: Uint8Array): boolean;
-  /** The `Rejection` in a result, if its command has a key. Otherwise null. */
-  keyedRejection(command: Uint8Array, result: Uint8Array): Error | null;
+  hasKey(command: Uint8Array): boolean;
+  /** The `Rejection` in a result, or null. */
+  rejectionIn(result: Uint8Array): Error | null;
   /** Returns the kind's property of `host.objects`, given what the host provides. */
   bind(port: never): Calls;
 }
@@ -38,7 +46,33 @@ export function readKinds(given: ObjectKinds | undefined): ReadonlyMap<string, K
       throw invalid(`objects has the kind ${shown(kind)}: the name of a kind cannot contain "/"`, { option: "objects" });
     const hooks = (definition as Partial<ObjectKinds[string]> | null | undefined)?.[KIND];
     if (hooks === undefined) throw invalidValue(`objects.${kind}`, definition, "it must be a result of defineMachine");
+    if (hooks.lacksHeldInitial)
+      throw invalid(
+        `objects.${kind} has holdAtVersion but no heldInitial, so a new shard could not be rolled back: set heldInitial to the initial state of the held version`,
+        { option: "objects" },
+      );
     kinds.set(kind, hooks);
   }
   return kinds;
+}
+
+/** Returns the number of shards of each kind. Throws a RaftError if the option `shards` is invalid. */
+export function readShardCounts(given: unknown, kinds: ReadonlyMap<string, KindHooks>): ReadonlyMap<string, number> {
+  if (given !== undefined && given !== null && !isRecord(given))
+    throw invalidValue("shards", given, "it must have a number for some kinds, as in { cart: 64 }");
+  const counts = new Map(Array.from(kinds.keys(), (kind) => [kind, DEFAULT_SHARDS]));
+  for (const [kind, count] of Object.entries(given ?? {}) as [string, unknown][]) {
+    if (!kinds.has(kind))
+      throw invalid(`shards has the kind ${shown(kind)}, but objects does not: correct the name, or remove it`, {
+        option: "shards",
+      });
+    if (count === undefined || count === null) continue;
+    if (!isShardCount(count)) throw invalidValue(`shards.${kind}`, count, `it must be a power of two from 1 to ${MAX_SHARDS}`);
+    counts.set(kind, count);
+  }
+  return counts;
+}
+
+export function isShardCount(count: unknown): count is number {
+  return typeof count === "number" && count >= 1 && count <= MAX_SHARDS && Number.isInteger(Math.log2(count));
 }

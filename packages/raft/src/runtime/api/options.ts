@@ -134,7 +134,15 @@ export const ZONE: OptionRule = {
 
 export const OPTION_NAMES: readonly string[] = Object.keys(RULES);
 
-export const HOST_OPTION_NAMES = [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders", "placement", "objects"];
+export const HOST_OPTION_NAMES = [
+  ...OPTION_NAMES,
+  "idleHeartbeatMs",
+  "maxGroups",
+  "balanceLeaders",
+  "placement",
+  "objects",
+  "shards",
+];
 
 export const NEEDED =
   '{ id: "a", cluster: [{ name: "a", address: "127.0.0.1:7400" }], directory: "data/a", stateMachine: () => new Counter() }';

@@ -25,7 +25,7 @@ export interface OutOfReach {
    * - `replica`: it has failed, has no leader, is busy, or has left its group without deleting its data yet.
    * - `file`: it was set aside after damage or a recovery, and only an operator deletes it.
    * - `database`: the storage of an on-disk state machine.
-   * - `session`: an open session keeps the results of its latest commands.
+   * - `session`: stored results, which an open session keeps of its latest commands, and a `defineMachine` machine of calls with a `key`.
    */
   readonly kind: "member" | "replica" | "file" | "database" | "session";
   /** What is left, and how to remove it. */

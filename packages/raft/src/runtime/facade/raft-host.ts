@@ -7,7 +7,7 @@ import { checkFactory } from "../api/machine-factory.js";
 import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeReadiness, NodeStatus, RaftNode } from "../api/node.js";
 import { optionsOf } from "../api/node-call-options.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
-import { type HostObjects, type ObjectKinds, readKinds } from "../api/object-kinds.js";
+import { type HostObjects, type ObjectKinds, readKinds, readShardCounts } from "../api/object-kinds.js";
 import { BOOLEAN, type OptionRule, readOption, STRING, strictWholeFrom } from "../api/option-rules.js";
 import { checkGroupName, checkNodeOptions } from "../api/options.js";
 import type { PurgeOptions, PurgeResult } from "../api/purge.js";
@@ -18,7 +18,6 @@ import { roleOf } from "../group/status/status.js";
 import type { ClusterRestore } from "../host/backups/backup-calls.js";
 import type { ClusterBackup } from "../host/backups/cluster-backup.js";
 import { GroupHost, type GroupHostOptions } from "../host/group-host.js";
-import type { Removed } from "../host/groups/group-calls.js";
 import type { HoldWeakly } from "../host/lifecycle/foreign-nodes.js";
 import type { HostedGroup } from "../host/lifecycle/local-groups.js";
 import { GroupList } from "../host/list/group-list.js";
@@ -31,7 +30,7 @@ import { contextsOf, type Ports } from "../ports.js";
 import { type BackupCallOptions, backupApi, type LocateFile, type RestoreGroupOptions } from "./backup-api.js";
 import { membershipApi } from "./membership-api.js";
 import { createNodeApi, nodeApiWith } from "./node-api.js";
-import { type KindPort, objectsApi } from "./objects-api.js";
+import { groupToLocate, type KindPort, objectsApi, removeByName } from "./objects-api.js";
 import { guardedChanges, type RetireOptions, retirementApi } from "./placement-api.js";
 import { promised, rejecting } from "./promised.js";
 import { ReplicaHook } from "./replica-hook.js";
@@ -56,6 +55,15 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine, Ki
    */
   readonly objects?: Kinds | undefined;
   /**
+   * The number of shards for some kinds: a power of two up to 1,024. Default 16. A shard is a Raft group, whose objects share a leader
+   * and a log. Plan about four for each host, and at most 256 MiB of objects in each. The number is fixed once a kind has a shard.
+   *
+   * ```ts
+   * await using host = await openRaftHost({ id: "a", cluster, directory: "data/a", objects: { counter }, shards: { counter: 64 } });
+   * ```
+   */
+  readonly shards?: { readonly [Kind in keyof NoInfer<Kinds>]?: number | undefined } | undefined;
+  /**
    * Creates an empty state machine for a group that is not an object. It is required without `objects`. A group's name can be reused after the group is removed, but its `id` never is,
    * so an on-disk state machine must include `id` in its path. `restore` tries the backup of a `defineMachine` with the `id` 0.
    */
@@ -67,7 +75,7 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine, Ki
    */
   readonly idleHeartbeatMs?: number;
   /**
-   * The maximum number of groups in the cluster: 1 to 100,000, including objects. Default 2,000, or 100,000 with `objects`. Beyond it,
+   * The maximum number of groups in the cluster: 1 to 100,000, including shards. Default 2,000, or 100,000 with `objects`. Beyond it,
    * a creation fails with the reason `clusterFull`, as it does if one of the new group's members already has 10,000 replicas.
    */
   readonly maxGroups?: number;
@@ -335,7 +343,7 @@ export function createGroupHost<Machine extends StateMachine>(
 export function checkHostOptions<Machine extends StateMachine>(options: RaftHostOptions<Machine>): GroupHostOptions<Machine> {
   const kinds = readKinds(options.objects);
   if (kinds.size === 0 || options.stateMachine != null) checkFactory(options.stateMachine);
-  const { stateMachine, balanceLeaders, objects: _objects, placement: _placement, ...others } = options;
+  const { stateMachine, balanceLeaders, objects: _objects, shards, placement: _placement, ...others } = options;
   const { idleHeartbeatMs = 60_000, maxGroups = kinds.size > 0 ? MAX_GROUPS : 2000, ...rest } = others;
   const placement = readPlacement(options.placement);
   const node = checkNodeOptions({ ...rest, stateMachine: () => new GroupList() }, "openRaftHost");
@@ -345,6 +353,7 @@ export function checkHostOptions<Machine extends StateMachine>(options: RaftHost
     node: { ...node, clusterToken: token },
     newMachine: stateMachine ?? undefined,
     kinds,
+    shardCounts: readShardCounts(shards, kinds),
     idleHeartbeatMicros: readOption("idleHeartbeatMs", idleHeartbeatRule(node.electionTimeoutMs), idleHeartbeatMs) * 1000,
     maxGroups: readOption("maxGroups", strictWholeFrom(1, MAX_GROUPS, 2000), maxGroups),
     placement,
@@ -433,8 +442,7 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
     ...backupApi(host, locate, apiOf),
     removeGroup: async (name, options) => {
       checkGroupName(name);
-      const { timeoutMs, signal, force } = optionsOf("removeGroup", options);
-      await promised<Removed>(host.root, signal, (settle) => host.remove(name, { timeoutMs, force }, settle));
+      await removeByName(host, name, optionsOf("removeGroup", options));
     },
     rebuildReplica: async (group, name, options) => {
       checkGroupName(group);
@@ -480,8 +488,10 @@ async function locateGroup<Machine extends StateMachine>(
 ): Promise<GroupLocation | null> {
   readOption("the name", STRING, name);
   const { refresh = false, timeoutMs, signal } = optionsOf("locate", options);
+  const group = name.includes("/") ? await groupToLocate(host, name, { timeoutMs, signal }) : name;
+  if (group === null) return null;
   const found = await promised<GroupLocation | "absent">(host.root, signal, (settle) =>
-    host.locate(name, refresh, timeoutMs, settle),
+    host.locate(group, refresh, timeoutMs, settle),
   );
   return found === "absent" ? null : found;
 }

@@ -12,6 +12,12 @@ import { promised, promisedInPlace, rejecting } from "./promised.js";
 /** Options of a routed call. */
 export type RouteOptions = Pick<ProposeOptions, "caller" | "signal" | "timeoutMs">;
 
+/** For the host's own use of a route. */
+export interface RequestOptions {
+  readonly signal?: RouteOptions["signal"] | undefined;
+  readonly timeoutMs?: number | undefined;
+}
+
 declare const MACHINE: unique symbol;
 
 /**
@@ -40,7 +46,7 @@ export const QUERY: unique symbol = Symbol.for("quorate.routedQuery");
 /** Runs a named query. A watch passes its previous result, and gets a response only once the result has changed. */
 export type RoutedQuery = (
   message: Uint8Array,
-  options: RouteOptions,
+  options: RequestOptions,
   watch?: Pick<CallRequest, "isOfWatch" | "previous">,
 ) => Promise<ProposeResult & { readonly record: GroupRecord }>;
 
@@ -61,7 +67,7 @@ export function routeOptionsOf<Options extends RouteOptions>(call: "at" | "a rou
 
 /** With `kind`, the group is an object, which a command creates. */
 export function createRoute<Machine extends StateMachine>(
-  host: GroupHost<Machine>,
+  host: Pick<GroupHost<Machine>, "root" | "routing">,
   name: string,
   kind?: string,
 ): GroupRoute<Machine> {

@@ -12,8 +12,9 @@ import { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
 import type { MemberId } from "../../core/types.js";
 import type { LeaderHint, RaftError } from "../api/errors.js";
+import { senderOf } from "../api/event-keys.js";
 import { EventStream } from "../api/event-stream.js";
-import { type Executor, executorOf, pendingMigration } from "../api/executor.js";
+import { type Executor, executorOf, type LeaderContext, pendingMigration } from "../api/executor.js";
 import { checkEntryLimit, createMachine } from "../api/machine-factory.js";
 import type { NodeEvent, NodeStatus } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
@@ -85,6 +86,8 @@ export interface HostServices {
   leave(done: () => void): void;
   tombstoneOf(group: number): Tombstone | null;
   obstacleToStart(kind: string | undefined): string | null;
+  obstacleToObjects(kind: string): string | null;
+  readonly findPending: NonNullable<LeaderContext["findPending"]>;
   commonProtocol(): number;
   needsFormat4(peer: MemberId): boolean;
   readonly reasonToKeepData: string | null;
@@ -233,6 +236,18 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     const refusal = executor?.refusal ?? null;
     if (executor === null || refusal === null) return null;
     return pendingMigration(executor) === null || this.#started?.catchUp.hasCaughtUp === true ? refusal : null;
+  }
+
+  /** What the leader of a versioned machine knows of its group, and may ask of its host. */
+  get leaderServices(): GroupContext["leaderServices"] {
+    const { name, number, kind = "", founding } = this;
+    return {
+      sender: senderOf(name ?? ""),
+      // A restored group has another number, or hosts with other incarnations.
+      lineage: senderOf(`${number} ${founding?.voters.join() ?? ""}`),
+      findPending: this.#host?.findPending,
+      obstacleToObjects: () => this.#host?.obstacleToObjects(kind) ?? null,
+    };
   }
 
   /** Whether every member speaks the protocol version of the feature, and on a host, every host. */

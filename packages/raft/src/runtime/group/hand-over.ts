@@ -7,9 +7,16 @@
 import type { Raft } from "../../core/raft.js";
 import type { GroupContext } from "./context.js";
 import type { Driver } from "./driver.js";
+import type { Execution } from "./machine/execution.js";
 import type { Proposals } from "./proposals/proposals.js";
 
 const MAX_MICROS = 5_000_000;
+
+interface Parts {
+  readonly raft: Raft;
+  readonly driver: Pick<Driver, "afterTurn" | "feed">;
+  readonly execution: Pick<Execution, "beforeClose"> | null;
+}
 
 /**
  * Calls `done` exactly once, immediately if there is nothing to wait for. Returns a function that aborts the wait,
@@ -18,17 +25,18 @@ const MAX_MICROS = 5_000_000;
 export function handOver(
   { options, timers }: Pick<GroupContext, "options" | "timers">,
   proposals: Pick<Proposals, "count" | "hasInFlight">,
-  { raft, driver }: { readonly raft: Raft; readonly driver: Pick<Driver, "afterTurn" | "feed"> },
+  { raft, driver, execution }: Parts,
   done: () => void,
 ): (() => void) | null {
   const leads = raft.role === "leader" && !raft.failed;
+  const lastIndex = execution?.beforeClose() ?? 0;
   if (leads) driver.feed((core, now) => core.transferLeadership(now, null));
   const transfers = leads && raft.transferring;
   const isFinished = (): boolean => {
     if (raft.failed) return true;
     // Without a leader, commands that have not left this node are not worth the wait: they are known not to have been executed.
     if (raft.leaderId === null) return !transfers && !proposals.hasInFlight;
-    return proposals.count === 0 && !(raft.role === "leader" && raft.transferring);
+    return proposals.count === 0 && !(raft.role === "leader" && (raft.transferring || raft.commitIndex < lastIndex));
   };
   if (isFinished()) {
     done();

@@ -60,13 +60,15 @@ import { Reconciler } from "./lifecycle/reconciler.js";
 import { RemovalFence } from "./lifecycle/removal-fence.js";
 import { GroupList } from "./list/group-list.js";
 import type { GroupName, GroupRecord } from "./list/group-record.js";
-import { lacksKind, nameOfObject } from "./list/object-names.js";
+import { lacksKind, nameOfObject, objectNamed } from "./list/object-names.js";
+import { isShard } from "./list/shards.js";
 import { GroupLocator } from "./locating/group-locator.js";
 import { GroupSurveys } from "./locating/group-surveys.js";
 import { knownGroup, locateByName } from "./locating/locate-call.js";
 import type { GroupLocation } from "./locating/location.js";
 import { KindGuard } from "./objects/kind-guard.js";
-import { findObject } from "./objects/object-finder.js";
+import { findObject, homeOf } from "./objects/object-finder.js";
+import { ObjectMemory } from "./objects/object-memory.js";
 import { Capacity } from "./placement/capacity.js";
 import type { PlacementOptions } from "./placement/options.js";
 import { Placer } from "./placement/placer.js";
@@ -74,6 +76,7 @@ import type { Unmoved } from "./placement/status.js";
 import { RebuildCalls } from "./rebuilding/rebuild-calls.js";
 import { RebuildSteps } from "./rebuilding/rebuild-steps.js";
 import { Routing } from "./routing/routing.js";
+import { findPending } from "./routing/senders.js";
 
 /** Groups open and close a few at a time, or the host would fall silent, and its peers would take it for dead. */
 const MAX_CONCURRENT = 128;
@@ -86,6 +89,10 @@ export interface GroupHostOptions<Machine extends StateMachine> {
   /** For the groups without a kind. Undefined if the host has only objects. */
   readonly newMachine: ((group: string, id: number) => Machine) | undefined;
   readonly kinds: ReadonlyMap<string, KindHooks>;
+  /** By kind. It counts only until the kind has a shard. */
+  readonly shardCounts: ReadonlyMap<string, number>;
+  /** Lets tools set the memory for the unpacked objects of all shards, in bytes. */
+  readonly unpackedBytes?: number | undefined;
   /** The heartbeat interval of an idle group. 0 disables quiescence. */
   readonly idleHeartbeatMicros: Micros;
   readonly maxGroups: number;
@@ -123,6 +130,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly leaders: ConfirmedLeaders;
   readonly guard: MarkGuard;
   readonly lameDuck: LameDuck;
+  readonly objectMemory: ObjectMemory;
   /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
   onGroupEvent: ((record: GroupRecord, event: NodeEvent) => void) | null = null;
   /** Runs what `close` runs before the groups stop, once the host has been removed from the cluster. */
@@ -163,6 +171,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.exchange = exchange;
     const directory = (): Directory | null => this.#process.directory;
     this.#formatNotices = new FormatNotices(root);
+    this.objectMemory = new ObjectMemory(this, options.unpackedBytes);
     this.#protocol = new HostProtocol(this, this.#process);
     const phases = this.#phases;
     const fence = new RemovalFence(disk);
@@ -205,9 +214,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.locator = new GroupLocator(this, this.surveys);
     this.routing = new Routing(this, {
       locator: this.locator,
-      knownGroup: (name) => knownGroup(root, local, name),
-      findObject: (...request) =>
-        findObject({ root, calls: this.#calls, kinds: this.kinds, protocol: this.#protocol }, ...request),
+      knownHome: (target) => this.knownHome(target),
+      findObject: (...request) => findObject({ ...options, root, calls: this.#calls, protocol: this.#protocol }, ...request),
     });
     const capacity = new Capacity(this, options.maxGroups);
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
@@ -292,6 +300,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       },
       warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfHost() : [])],
       obstacleToStart: (kind) => this.census.obstacleToStart(kind),
+      obstacleToObjects: (kind) => this.objectMemory.obstacleTo(kind),
+      findPending: (keys, done) => findPending(this.root, this.routing, keys, done),
       commonProtocol: () => this.#protocol.version,
       needsFormat4: (peer) => this.#protocol.needsFormat4(peer),
       tombstoneOf: (group) => this.#local.tombstones.get(group) ?? null,
@@ -302,9 +312,13 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   }
 
   #warningsOfHost(): readonly string[] {
-    return [this.placer.warning, this.backups.warning, this.#obstacleToChange, ...this.#removals.warnings].filter(
-      (warning) => warning !== null,
-    );
+    return [
+      this.placer.warning,
+      this.backups.warning,
+      this.objectMemory.warning,
+      this.#obstacleToChange,
+      ...this.#removals.warnings,
+    ].filter((warning) => warning !== null);
   }
 
   get #obstacleToChange(): string | null {
@@ -338,6 +352,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.#protocol.review();
     this.#kindGuard.tick();
     this.placer.tick();
+    this.objectMemory.tick();
     const started = this.#started;
     if (started === null) return this.#readiness?.tick();
     started.retirements.tick();
@@ -387,7 +402,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     if (kind === undefined) throw new Error("this group is not an object, so the host needs the option stateMachine");
     const hooks = kinds.get(kind);
     if (hooks === undefined) throw new Error(lacksKind(kind));
-    return hooks.create(nameOfObject(record)) as Machine;
+    return (isShard(record) ? hooks.createShard(this.objectMemory.budget) : hooks.create(nameOfObject(record))) as Machine;
   }
 
   /** Whether this host can run groups that are not objects. */
@@ -471,6 +486,17 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
   find(name: string): HostedGroup<Machine> | null {
     return this.#local.find(name);
+  }
+
+  /** The group of this name, or the shard of this object. Null if only a linearizable read of the list can tell. */
+  knownHome({ name, kind }: GroupName): GroupRecord | null {
+    const [root, list] = [this.root, listOf(this.root)];
+    const group = knownGroup(root, this.#local, name);
+    if (group !== null && (kind === undefined || group.kind === kind)) return group;
+    if (list === "notStarted") return null;
+    const object = kind === undefined ? (list.isTaken(name) ? null : objectNamed(name)) : { name, kind };
+    const shard = object && list.find(homeOf(list, object) ?? "");
+    return shard?.kind !== undefined && knownGroup(root, this.#local, shard.name) === shard ? shard : null;
   }
 
   isForeign(record: GroupRecord): boolean {

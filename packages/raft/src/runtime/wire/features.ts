@@ -20,6 +20,8 @@ export const FEATURES = {
   protocolRecord: 16,
   /** The note `kindHistory` (host/objects/kind-guard.ts). */
   kindHistory: 16,
+  /** Shards in the group list, and the calls that name an object (host/objects/object-finder.ts). */
+  shards: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

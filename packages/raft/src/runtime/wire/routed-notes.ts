@@ -49,7 +49,7 @@ export interface RoutedReply {
   /** The name of the group's leader, or "" if the sender knows none. */
   readonly leader: string;
   readonly error: RoutedError | null;
-  /** For a query, `index` is that of the state that it has read. */
+  /** For a query, `index` is that of the state that it has read, and `term` is the ID of its object, or 0. */
   readonly result: ProposeResult | null;
 }
 

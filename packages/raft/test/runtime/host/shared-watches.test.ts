@@ -90,7 +90,7 @@ it("a shared result never takes a watch back in time, and the request ends with 
     (request, settle) => calls[calls.push({ request, settle, giveUp: vi.fn<() => void>() }) - 1] ?? null,
   );
   const hold = (index: number) => {
-    const previous = { record: { group: 1 } as never, queryDigest: "query", seen: { index, digest: "same" } };
+    const previous = { record: { group: 1 } as never, id: 0, queryDigest: "query", seen: { index, digest: "same" } };
     const settle = vi.fn<Call["settle"]>();
     const request = {
       name: "g",

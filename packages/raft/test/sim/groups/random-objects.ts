@@ -319,7 +319,7 @@ function nullIfMissing(error: unknown): null {
 function withTiming(definition: typeof list, timing: () => Timing) {
   const bind = (port: KindPort): unknown => {
     const onReplica: KindPort["onReplica"] = (hook) =>
-      port.onReplica((node, name) => hook(Object.assign(node, { [BACKGROUND]: { timing: timing(), node } }), name));
+      port.onReplica((node) => hook(Object.assign(node, { [BACKGROUND]: { timing: timing(), node } })));
     return definition[KIND].bind({ ...port, onReplica } as never);
   };
   return { [KIND]: { ...definition[KIND], bind } };

@@ -22,6 +22,7 @@ export class QueriedLedger extends Ledger {
     missing: () => null,
     timeLimitOf: () => ({ ms: Number.POSITIVE_INFINITY, name: () => "all" }),
     barrierOf: () => null,
+    idOf: () => 0,
     inspect: () => {
       throw new Error("the simulation inspects no group");
     },
@@ -110,7 +111,7 @@ export class RoutedClients extends HostClients {
       operation: "query",
       message: QUERY,
       isOfWatch: true,
-      previous: { record, queryDigest: digestOf(QUERY), seen: { index, digest: digestOf(result) } },
+      previous: { record, id: 0, queryDigest: digestOf(QUERY), seen: { index, digest: digestOf(result) } },
     } as const;
     this.#call(watch.host, request, (error, next) => {
       this.#watches.delete(watch);

@@ -164,7 +164,8 @@ function changesOf({ fired, canceled, pending }: Record<"fired" | "canceled" | "
 function handleEvents(node: SimulatedNode<Machine>, handled: Map<number, number>): void {
   node.clock.setTimer(node.clock.now() + HANDLER_MICROS, () => handleEvents(node, handled));
   if (node.status().role !== "leader" || (node.status().machine?.events ?? 0) === 0) return;
-  const oldest = (machine: Machine) => [...(machine as unknown as Applied).events.items.values()].slice(0, 20);
+  const oldest = (machine: Machine) =>
+    [...((machine as unknown as Applied).cellOf(undefined)?.events.items.values() ?? [])].slice(0, 20);
   node.query("stale", oldest, (events) => {
     for (const { id, stamp } of events) {
       if ((handled.get(id) ?? stamp) !== stamp) throw new Error(`the key of event ${id} has changed`);

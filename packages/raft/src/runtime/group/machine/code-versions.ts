@@ -12,7 +12,7 @@
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId, Term } from "../../../core/types.js";
-import { type CodeVersion, type Executor, type PathRecord, pendingMigration } from "../../api/executor.js";
+import { type CodeVersion, type Executor, neededVersion, type PathRecord, pendingMigration } from "../../api/executor.js";
 import { supports } from "../../wire/features.js";
 import type { MigrationFailure } from "../../wire/notes.js";
 import { MAX_FAILURE_CHARACTERS } from "../../wire/notes.js";
@@ -51,7 +51,7 @@ export class CodeVersions {
     const { clock, options } = this.#group;
     const now = clock.now();
     // The leader recognizes an outdated member by its version.
-    const isUnfit = this.#group.refusal !== null && this.#executor().status().stateVersion <= this.#own.version;
+    const isUnfit = this.#group.refusal !== null && neededVersion(this.#executor()) <= this.#own.version;
     const isRecent = currentTerm === this.#sentTerm && now - this.#sentAt < options.electionTimeoutMs * 1000;
     if (isRecent && isUnfit === this.#sentUnfit) return;
     if (currentTerm !== this.#sentTerm && !this.#sendPaths(to)) return;
@@ -152,7 +152,7 @@ export class CodeVersions {
     if (member === this.#raft.id) return executor.refusal !== null || pendingMigration(executor) !== null;
     const code = this.of(member);
     if (code === null) return this.isClosing(member);
-    return code.allowed >= executor.nextMigration || code.version < executor.status().stateVersion;
+    return code.allowed >= executor.nextMigration || code.version < neededVersion(executor);
   }
 
   // ---- A failed migration ----

@@ -18,13 +18,14 @@ export function standInFor(machine: StateMachine): StateMachine & WithExecutor {
 /** No closure may refer to the executor, which holds the state. */
 function lastReportOf(executor: Executor): Executor {
   const status = executor.status();
-  const { code, refusal, isUnfit = false, nextMigration, startVersion, slotsIn } = executor;
+  const { code, refusal, isUnfit = false, nextMigration, startVersion, highestVersion, slotsIn } = executor;
   return {
     code,
     refusal,
     isUnfit,
     nextMigration,
     startVersion,
+    highestVersion,
     slotsIn,
     refusedReads: 0,
     status: () => status,

@@ -25,7 +25,7 @@ import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { HostMonitor } from "../../../core/replication/live-hosts.js";
 import type { Index, MemberId, Micros, Term } from "../../../core/types.js";
-import { type CodeVersion, type Executor, pendingMigration } from "../../api/executor.js";
+import { type CodeVersion, type Executor, neededVersion, pendingMigration } from "../../api/executor.js";
 import type { GroupContext } from "../context.js";
 import type { CodeVersions } from "./code-versions.js";
 
@@ -139,7 +139,7 @@ export class Succession {
   #yieldIfOutvoted(executor: Executor): void {
     if (executor.fitsRecord === true) return;
     const { group, versions } = this.#parts;
-    const [now, { stateVersion }] = [group.clock.now(), executor.status()];
+    const [now, stateVersion] = [group.clock.now(), neededVersion(executor)];
     this.#countFailure();
     const [target] = this.#findSuccessors(now, (_code, id) => versions.outvotes(id, stateVersion)).successors;
     if (target !== undefined && this.#failedTransfers < MAX_FAILED_TRANSFERS) this.#transferTo(target, now);
@@ -154,7 +154,7 @@ export class Succession {
 
   /** The successors are the voters that can run commands on the state. */
   #surveyForState(executor: Executor, now: Micros): Survey {
-    const { stateVersion } = executor.status();
+    const stateVersion = neededVersion(executor);
     // An outdated member does not know the later migrations, and any voter that is not outdated is better.
     const tooNew = executor.refusal === null ? executor.nextMigration : Number.POSITIVE_INFINITY;
     return {

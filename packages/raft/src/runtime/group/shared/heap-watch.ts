@@ -31,6 +31,11 @@ export class HeapWatch {
     return reading;
   }
 
+  /** The memory that the whole process may use, in bytes. */
+  get memoryLimit(): number {
+    return this.#gauge?.memoryLimit ?? Number.POSITIVE_INFINITY;
+  }
+
   get warning(): string | null {
     if (this.#gauge !== null && this.#clock.now() - this.#readAt >= REUSE_MICROS) this.read();
     return this.#warning;

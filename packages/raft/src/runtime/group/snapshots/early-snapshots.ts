@@ -11,7 +11,7 @@
  */
 
 import type { Micros } from "../../../core/types.js";
-import { executorOf } from "../../api/executor.js";
+import { executorOf, neededVersion } from "../../api/executor.js";
 import { asksForLongLog } from "../../api/options.js";
 import { Throttle } from "../../throttle.js";
 import type { Timer } from "../../timers.js";
@@ -131,7 +131,7 @@ export class EarlySnapshots {
   /** A cluster looks idle while its leader computes a migration. A snapshot would prolong that outage, and be outdated after it. */
   #expectsMigration(): boolean {
     const executor = executorOf(this.#parts.runner.machine);
-    return executor != null && executor.status().stateVersion < executor.code.allowed;
+    return executor != null && neededVersion(executor) < executor.code.allowed;
   }
 
   #mayBeTooLong(): boolean {

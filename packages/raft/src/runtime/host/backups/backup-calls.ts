@@ -24,6 +24,7 @@ import { isBeingRemoved } from "../common/marked-hosts.js";
 import type { GroupList } from "../list/group-list.js";
 import type { GroupName, GroupRecord } from "../list/group-record.js";
 import { encodeCancelRestore, encodeFinishRestore, encodeOpenRestore } from "../list/reservations.js";
+import { parseShardName } from "../list/shards.js";
 import type { GroupLocator } from "../locating/group-locator.js";
 import type { GroupLocation } from "../locating/location.js";
 import { BackupRun, type BackupSubject, type ClusterBackup } from "./cluster-backup.js";
@@ -259,7 +260,7 @@ export class BackupCalls {
 
   #checkRunnable({ name, kind }: GroupName): void {
     checkGroupName(name);
-    if (kind !== undefined && !name.startsWith(`${kind}/`))
+    if (kind !== undefined && !name.startsWith(`${kind}/`) && parseShardName(name)?.kind !== kind)
       throw new Refusal(
         `the backup holds an object of the kind ${shown(kind)}, so the name must start with ${shown(`${kind}/`)}, unlike ${shown(name)}`,
       );

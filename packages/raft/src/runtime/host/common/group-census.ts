@@ -6,6 +6,7 @@ import { type Configuration, NO_CONFIGURATION } from "../../../core/membership/c
 import type { MemberId } from "../../../core/types.js";
 import type { Group } from "../../group/group.js";
 import { CommandCounts } from "../../group/proposals/command-meters.js";
+import { isShard } from "../list/shards.js";
 
 /**
  * The conditions are compared after every turn of every group, so they are bits of one number. To add a condition, give it a bit
@@ -21,6 +22,7 @@ const BIT = {
   withEvents: 64,
   nonMembers: 128,
   unfit: 256,
+  shards: 512,
 };
 const BITS = Object.entries(BIT) as [keyof typeof BIT, number][];
 
@@ -41,6 +43,8 @@ export class GroupCensus {
   readonly broken = new Set<Group>();
   /** The running replicas whose code lacks a step, or has other key paths. */
   readonly unfit = new Set<Group>();
+  /** The running replicas of shards. */
+  readonly shards = new Set<Group>();
   readonly leaders = new Set<Group>();
   /** The replicas that know no leader, or are not running. */
   readonly leaderless = new Set<Group>();
@@ -127,6 +131,7 @@ function entryOf(group: Group): Entry {
     (raft !== undefined ? BIT.present : 0) |
     (isMember && (group.hasStopped || group.refusal !== null) ? BIT.broken : 0) |
     (raft !== undefined && group.executor?.isUnfit === true && group.refusal !== null ? BIT.unfit : 0) |
+    (raft !== undefined && isShard(group) ? BIT.shards : 0) |
     (leads ? BIT.leaders : 0) |
     (isMember && raft?.leaderId == null ? BIT.leaderless : 0) |
     (raft?.quiescent === false ? BIT.awake : 0) |

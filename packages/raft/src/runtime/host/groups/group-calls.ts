@@ -90,7 +90,7 @@ export class GroupCalls<Machine extends StateMachine> {
 
   /**
    * Adds a group to the list, even across changes of its leader, unless its name is there. Returns the group's number. A removal
-   * or a restore of that name is awaited.
+   * or a restore of that name is awaited. It returns 0 if the kind's shards rule the name out.
    */
   *add(call: AbortableCall, group: GroupName, members: readonly string[] | null): Task<number> {
     const [root, { name }] = [this.#root, group];
@@ -98,7 +98,7 @@ export class GroupCalls<Machine extends StateMachine> {
     for (let isInDoubt = false; ;)
       try {
         const { outcome, group: number } = yield* this.#proposeCreation(call, group, members);
-        if (outcome === "made" || outcome === "exists") return number;
+        if (outcome === "made" || outcome === "exists" || outcome === "sharded") return number;
         if (outcome === "removing") yield* this.awaitRemoval(call, name, number);
         else if (outcome === "restoring") yield* awaitRestore(call, root, name);
         // After `hostRetiring`, this host's list includes the retirement, so the next choice avoids that host.

@@ -25,12 +25,15 @@ import { decodeConfiguration, MAX_MEMBERS } from "../../../core/membership/confi
 import type { Index, MemberId } from "../../../core/types.js";
 import { MAX_GROUP_NAME_BYTES } from "../../api/options.js";
 import type { CommittedEntry, StateMachine } from "../../api/state-machine.js";
+import { supports } from "../../wire/features.js";
 import { flag, listOf, oneOf, optional, struct, text, u8, u64 } from "../../wire/fields.js";
 import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
-import { type GroupRecord, readGroup, writeGroup } from "./group-record.js";
+import { type GroupName, type GroupRecord, readGroup, writeGroup } from "./group-record.js";
 import { type PlacedHost, type Placement, STAGES } from "./placement.js";
 import { Reservations } from "./reservations.js";
+import { isShard } from "./shards.js";
 import { isStandInOf } from "./stand-in.js";
+import { TakenNames } from "./taken-names.js";
 
 const CREATE = 1;
 const REMOVE = 2;
@@ -60,6 +63,7 @@ const OUTCOMES = [
   "hostRetiring",
   "removing",
   "restoring",
+  "sharded",
 ] as const;
 export type ListOutcome = (typeof OUTCOMES)[number];
 
@@ -184,7 +188,10 @@ export class GroupList implements StateMachine {
   protocol = 0;
   /** By the index of their commands. */
   readonly marks = new Map<Index, RemovalMark>();
+  readonly names = new TakenNames();
   readonly reservations = new Reservations({
+    names: this.names,
+    checkFormat: (record) => this.#checkFormat(record),
     find: (name) => this.find(name),
     findRemoving: (name) => this.findRemoving(name),
     has: (group) => this.has(group),
@@ -234,12 +241,14 @@ export class GroupList implements StateMachine {
     this.#checkUnique(record);
     this.#byName.set(record.name, record);
     this.#byNumber.set(record.group, record);
+    this.names.add(record);
     this.#changes.push(record.group);
   }
 
-  #unlist({ group, name }: GroupRecord): void {
-    this.#byName.delete(name);
-    this.#byNumber.delete(group);
+  #unlist(record: GroupRecord): void {
+    this.#byName.delete(record.name);
+    this.#byNumber.delete(record.group);
+    this.names.delete(record);
   }
 
   #checkUnique({ group, name }: GroupRecord): void {
@@ -254,6 +263,7 @@ export class GroupList implements StateMachine {
     this.#checkUnique(record);
     this.#removing.set(record.group, record);
     this.#removingByName.set(record.name, record);
+    this.names.add(record);
     this.#changes.push(record.group);
   }
 
@@ -269,6 +279,11 @@ export class GroupList implements StateMachine {
   /** Whether a group has this name, even one that is being removed. */
   isTaken(name: string): boolean {
     return this.#byName.has(name) || this.#removingByName.has(name);
+  }
+
+  /** Whether an object has a group of its own, even one that is being removed or restored. */
+  isGrouped({ name, kind }: GroupName): boolean {
+    return (this.find(name) ?? this.findRemoving(name) ?? this.reservations.find(name)?.record)?.kind === kind;
   }
 
   /** Whether a group's removal has finished, so that its data may be deleted. */
@@ -338,16 +353,23 @@ export class GroupList implements StateMachine {
   #create(index: Index, reader: ByteReader): Uint8Array {
     const created = readGroup(reader, index, this.#decode);
     reader.end();
+    this.#checkFormat(created);
     const known = this.#byName.get(created.name);
     if (known !== undefined) return encodeOutcome("exists", known.group);
     const removing = this.#removingByName.get(created.name);
     if (removing !== undefined) return encodeOutcome("removing", removing.group);
     if (this.awaitsRestore(created.name)) return encodeOutcome("restoring", 0);
+    if (this.names.conflictsWith(created)) return encodeOutcome("sharded", 0);
     if (created.founding.voters.length === 0 || created.name === "") throw new DecodeError("lists no members");
     if (index > MAX_GROUP) return encodeOutcome("tooMany", 0);
     if (!created.founding.voters.every((id) => this.#admits(id))) return encodeOutcome("hostRetiring", 0);
     this.#add(created);
     return encodeOutcome("made", index);
+  }
+
+  /** Release 0.14.0 cannot decode the record of a shard, and every release must apply a command alike. */
+  #checkFormat(record: GroupRecord): void {
+    if (isShard(record) && !supports({ version: this.protocol }, "shards")) throw new DecodeError("has a shard too early");
   }
 
   #remove(index: Index, kind: number, reader: ByteReader): Uint8Array {
@@ -370,7 +392,9 @@ export class GroupList implements StateMachine {
   #free(index: Index, reader: ByteReader): Uint8Array {
     const groups: number[] = [];
     while (reader.remaining > 0) groups.push(reader.u32());
-    for (const { group, name } of groups.flatMap((each) => this.#removing.get(each) ?? [])) {
+    for (const record of groups.flatMap((each) => this.#removing.get(each) ?? [])) {
+      const { group, name } = record;
+      this.names.delete(record);
       this.#removing.delete(group);
       this.#removingByName.delete(name);
       this.#changes.push(group);

@@ -1,5 +1,6 @@
-/** An object is a group named `KIND/NAME`, whose record in the group list has that kind. */
+/** The full name of an object is `KIND/NAME`. If it has a group of its own, that group has this name, and its record has the kind. */
 
+import { encodeUtf8 } from "../../../core/utf8.js";
 import { RaftError } from "../../api/errors.js";
 import { invalidValue, shown } from "../../api/given-options.js";
 import { readOption, STRING } from "../../api/option-rules.js";
@@ -18,6 +19,14 @@ export function groupOfObject(kind: string, name: string): ObjectName {
   // A character takes at most three bytes, so most names need not be encoded.
   if (3 * group.length > MAX_GROUP_NAME_BYTES) checkGroupName(group);
   return { name: group, kind };
+}
+
+/** Returns null if no object can have this full name. */
+export function objectNamed(name: string): ObjectName | null {
+  const slash = name.indexOf("/");
+  return slash > 0 && slash < name.length - 1 && (encodeUtf8(name)?.length ?? Infinity) <= MAX_GROUP_NAME_BYTES
+    ? { name, kind: name.slice(0, slash) }
+    : null;
 }
 
 /** The name by which a program calls an object. */

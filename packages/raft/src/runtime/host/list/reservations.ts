@@ -18,6 +18,7 @@ import { flag, optional, struct, text, u32 } from "../../wire/fields.js";
 import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
 import type { ListOutcome } from "./group-list.js";
 import { type GroupRecord, readGroup, writeGroup } from "./group-record.js";
+import type { TakenNames } from "./taken-names.js";
 
 const OPEN = 11;
 const FINISH = 12;
@@ -93,6 +94,8 @@ function readNumbers(reader: ByteReader): Set<number> {
 
 /** What the reservations need of the rest of the list. */
 export interface Names {
+  readonly names: TakenNames;
+  checkFormat(record: GroupRecord): void;
   find(name: string): GroupRecord | null;
   findRemoving(name: string): GroupRecord | null;
   has(group: number): boolean;
@@ -175,6 +178,7 @@ export class Reservations {
     const { record, part, owner, mayReplace } = wanted;
     const { restore } = this;
     if (record.founding.voters.length === 0 || record.name === "") throw new DecodeError("lists no members");
+    this.#list.checkFormat(record);
     if (part !== null && (restore?.backup !== part.backup || restore.owner !== owner)) return ["superseded", 0];
     if (part !== null && restore?.done.has(part.position) === true) return ["recorded", 0];
     const removing = this.#list.findRemoving(record.name);
@@ -182,6 +186,7 @@ export class Reservations {
     const known = this.#list.find(record.name);
     if (known !== null && !(mayReplace && known.kind === record.kind)) return ["exists", known.group];
     if (known === null && part === null && restore !== null) return ["restoring", 0];
+    if (known === null && this.#list.names.conflictsWith(record)) return ["sharded", 0];
     if (record.group > MAX_GROUP) return ["tooMany", 0];
     if (!this.#isAdmitted(record)) return ["hostRetiring", 0];
     this.#dropIf((earlier) => earlier.record.name === record.name);
@@ -232,11 +237,13 @@ export class Reservations {
   #set(reservation: Reservation): void {
     this.#byNumber.set(reservation.record.group, reservation);
     this.#byName.set(reservation.record.name, reservation);
+    this.#list.names.add(reservation.record);
   }
 
-  #delete({ group, name }: GroupRecord): void {
-    this.#byNumber.delete(group);
-    this.#byName.delete(name);
+  #delete(record: GroupRecord): void {
+    this.#byNumber.delete(record.group);
+    this.#byName.delete(record.name);
+    this.#list.names.delete(record);
   }
 
   /** The sections of a snapshot, each with its kind. */

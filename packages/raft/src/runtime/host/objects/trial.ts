@@ -16,7 +16,6 @@ export function tryCommand(
   const executor = executorOf(machine) as Executor;
   const leader = executor.lead({
     name: options.id,
-    objectName: executor.objectName,
     maxEntryBytes: options.maxEntryBytes,
     slices: { run: (limit, step) => hostProcess.slices.run(sliceLimitOf(limit, running?.raft, options), step) },
     members: () => [{ name: options.id, code: executor.code }],

@@ -10,6 +10,7 @@ import type { MemberId, Micros } from "../../../core/types.js";
 import { RaftError, type RaftErrorCode } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
 import type { ProposeResult } from "../../api/node.js";
+import type { KindHooks } from "../../api/object-kinds.js";
 import type { ErrorReason } from "../../api/structured-error.js";
 import { bytesOf, type Command } from "../../api/typed-call.js";
 import {
@@ -28,14 +29,15 @@ import type { AbortableCall } from "../../process/abortable-call.js";
 import { startCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
 import type { Timer, Timers } from "../../timers.js";
+import { addressed, MISSING } from "../../wire/object-calls.js";
 import type { RoutedError, RoutedReply, RoutedRequest, Seen } from "../../wire/routed-notes.js";
 import { electionTimeouts, isRemoved, listOf, ownIdOf, type Root, started } from "../common/host-view.js";
 import { awaitRestore } from "../common/restore-waits.js";
 import { TIMEOUTS } from "../common/timeouts.js";
-import type { GroupRecord } from "../list/group-record.js";
-import { nameTaken, type ObjectName } from "../list/object-names.js";
+import type { GroupName, GroupRecord } from "../list/group-record.js";
+import { nameOfObject, noSuchObject, type ObjectName, objectNamed } from "../list/object-names.js";
 import type { GroupLocator } from "../locating/group-locator.js";
-import type { Found } from "../objects/object-finder.js";
+import { type Found, homeOf } from "../objects/object-finder.js";
 import type { Attempt, AttemptOwner, Attempts } from "./attempts.js";
 import type { Candidates } from "./candidates.js";
 import { routedErrorOf } from "./incoming-calls.js";
@@ -62,8 +64,9 @@ export interface CallParts {
   readonly candidates: Candidates;
   readonly attempts: Attempts;
   readonly replicas: LocalReplicas;
-  /** The group of this name, unless only a linearizable read of the list can tell. */
-  readonly knownGroup: (name: string) => GroupRecord | null;
+  readonly kinds: ReadonlyMap<string, Pick<KindHooks, "rejectionIn">>;
+  /** The group of a call, or the shard of its object, unless only a linearizable read of the list can tell. */
+  readonly knownHome: (target: GroupName) => GroupRecord | null;
   /** Finds an object that is not known, and creates it for a command (../objects/object-finder.ts). */
   readonly findObject: (object: ObjectName, command: Uint8Array | null, expiresAt: Micros, settle: Settle<Found>) => GiveUp;
   /** Called once for each call. */
@@ -79,6 +82,8 @@ export interface CallRequest {
   readonly message: Command;
   readonly caller: string;
   readonly timeoutMs: number | undefined;
+  /** True for a call of the host's own, which says nothing about the program's. */
+  readonly isInternal?: boolean;
   /** True for every query of a watch. */
   readonly isOfWatch?: boolean;
   /** What the previous query of the watch has found. With it, the call is held until the result differs, and has no deadline. */
@@ -87,6 +92,8 @@ export interface CallRequest {
 
 export interface Previous {
   readonly record: GroupRecord;
+  /** The ID of the object, or 0. */
+  readonly id: number;
   readonly seen: Seen;
   /** Identifies the query and its arguments (shared-watches.ts). */
   readonly queryDigest: string;
@@ -95,7 +102,10 @@ export interface Previous {
 export class Call implements AttemptOwner, Linked<Call> {
   readonly request: CallRequest;
   readonly settle: (error: RaftError | null, result: ProposeResult | null, record: GroupRecord | null) => void;
-  record: GroupRecord | null = null;
+  /** The group that has been asked last, or is asked first. */
+  record: GroupRecord | null;
+  /** Whose quota it counts toward. The objects of a shard share one, because they share a quorum. */
+  readonly holder: string;
   previous: Call | null = null;
   next: Call | null = null;
   readonly #parts: CallParts;
@@ -120,7 +130,9 @@ export class Call implements AttemptOwner, Linked<Call> {
   #stepTimer: Timer | null = null;
   #abandonLookup: (() => void) | null = null;
 
-  constructor(parts: CallParts, request: CallRequest, expiresAt: Micros, settle: Call["settle"]) {
+  constructor(parts: CallParts, request: CallRequest, record: GroupRecord | null, expiresAt: Micros, settle: Call["settle"]) {
+    this.record = record;
+    this.holder = record?.name ?? request.name;
     this.#parts = parts;
     this.request = request;
     this.#kind = request.previous === undefined ? request.operation : "watch";
@@ -129,14 +141,22 @@ export class Call implements AttemptOwner, Linked<Call> {
   }
 
   start(now: Micros): void {
-    const { name, kind, previous } = this.request;
-    this.record = previous?.record ?? this.#parts.knownGroup(name);
-    if (kind !== undefined && this.record?.kind !== kind) return this.#findObject({ name, kind });
-    if (this.record !== null) return this.#next(this.record, now);
-    this.#lookUp((record) => {
-      this.record = record;
-      if (record === null) this.#finish(noSuchGroup(name), null);
-      else this.#next(record, this.#parts.root.clock.now());
+    const { name, kind } = this.request;
+    if (this.record !== null) this.#next(this.record, now);
+    else if (kind !== undefined) this.#findObject({ name, kind });
+    else this.#findGroup(true);
+  }
+
+  /** The name of an object in a shard leads to that shard, unless a group has it. */
+  #findGroup(mayBeObject: boolean): void {
+    const { root } = this.#parts;
+    const { name } = this.request;
+    this.#lookUp((group) => {
+      [this.#tried, this.#located] = [NOBODY, null];
+      const [list, object] = [listOf(started(root)), mayBeObject ? objectNamed(name) : null];
+      this.record = group ?? (object && list.find(homeOf(list, object) ?? ""));
+      if (this.record === null) this.#finish(noSuchGroup(name), null);
+      else this.#next(this.record, root.clock.now());
     });
   }
 
@@ -154,7 +174,6 @@ export class Call implements AttemptOwner, Linked<Call> {
       this.#abandonLookup = null;
       if (this.#isSettled) return;
       if (found === null || "result" in found) return this.#finish(error, found);
-      if (found.kind !== object.kind) return this.#finish(nameTaken(found), null);
       this.record = found;
       this.#next(found, root.clock.now());
     });
@@ -194,13 +213,14 @@ export class Call implements AttemptOwner, Linked<Call> {
    * This host's list may have lagged, however, so only a majority of the hosts can say that there is no such group. An object is
    * identified by its name alone, so its call starts over.
    */
-  #groupIsRemoved(name: string): void {
+  #groupIsRemoved(): void {
+    const { name, kind } = this.request;
     if (this.#kind === "watch") return this.#finish(groupRemoved(name), null);
     this.#stepTimer?.cancel();
     // A watch would wait for the successor to reach the index of a late result.
     for (const attempt of this.#overdue?.splice(0) ?? []) this.#parts.attempts.withdraw(attempt);
-    const { kind } = this.request;
     if (kind !== undefined) return this.#findObject({ name, kind });
+    if (this.record?.name !== name) return this.#findGroup(true);
     const { root } = this.#parts;
     this.#lookUp((successor) => {
       if (successor === null) return this.#finish(groupRemoved(name), null);
@@ -232,13 +252,20 @@ export class Call implements AttemptOwner, Linked<Call> {
 
   #next(record: GroupRecord, now: Micros): void {
     const { root, candidates } = this.#parts;
-    if (isRemoved(root, record.group)) return this.#groupIsRemoved(record.name);
+    if (isRemoved(root, record.group)) return this.#groupIsRemoved();
     if (now >= this.#expiresAt) return this.giveUp("timeout");
     const host = chooseHost(candidates.of(record, this.#located), this.#tried, candidates.stateOf);
     if (host === null) return this.#endRound(record);
     const isIdle = this.#local === null && this.#remote === null && !this.#isSettled;
     invariant(isIdle || this.#kind !== "command", "a routed command has one live attempt", record.name);
-    const { operation, hidesIndex, message, caller, previous } = this.request;
+    const { name, kind, operation, hidesIndex, previous } = this.request;
+    let { message, caller } = this.request;
+    if (name !== record.name) {
+      const object = nameOfObject(this.request);
+      message = addressed(object, kind !== undefined, message);
+      // A flood of calls to one object then waits in its own lane.
+      caller ||= object;
+    }
     const { group } = record;
     const seen = previous?.seen ?? null;
     const left = this.#kind === "watch" ? electionTimeouts(root, TIMEOUTS.watchHold) : this.#expiresAt - now;
@@ -298,15 +325,27 @@ export class Call implements AttemptOwner, Linked<Call> {
   #ended(host: MemberId, given: RoutedError | null, result: ProposeResult | null): void {
     const { root } = this.#parts;
     const record = this.record as GroupRecord;
-    const error = given && errorOf(given, host, record.name);
+    const error = given && errorOf(given, host, this.request.name);
     if (error !== null && mayRetry(this.#kind, error)) return this.#moveOn(host, error.message);
-    if (error?.reason === "groupNotFound" && error.outcome === "not-executed") return this.#groupIsRemoved(record.name);
+    if (error?.reason === "groupNotFound" && error.outcome === "not-executed") return this.#groupIsRemoved();
     if (error !== null) return this.#finish(error, null);
+    if (result?.result[0] === MISSING && record.kind !== undefined) return this.#objectIsMissing(record.kind, result.result);
     if (result !== null || this.#kind !== "watch") return this.#finish(result === null ? unexplained() : null, result);
     // The hold has ended without a change.
     this.#round = 0;
     this.#tried = NOBODY;
     this.#next(record, root.clock.now());
+  }
+
+  #objectIsMissing(kind: string, result: Uint8Array): void {
+    const { request } = this;
+    // This host's list may lack a group without a kind that has the same name.
+    if (request.kind === undefined && request.name !== this.record?.name && this.#kind !== "watch") {
+      this.#stepTimer?.cancel();
+      return this.#findGroup(false);
+    }
+    const rejection = this.#parts.kinds.get(kind)?.rejectionIn(result.subarray(1));
+    this.#finish(noSuchObject({ name: request.name, kind }, rejection ?? undefined), null);
   }
 
   #moveOn(host: MemberId, obstacle: string): void {

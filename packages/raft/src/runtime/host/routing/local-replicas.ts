@@ -6,7 +6,7 @@
 import { invariant } from "../../../core/invariants.js";
 import type { Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
-import { missingCode, type NamedCalls, namedCallsOf } from "../../api/named-calls.js";
+import { missingCode, type NamedCalls, namedCallsOf, watchDigestOf } from "../../api/named-calls.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { Stopwatch } from "../../api/time-limit.js";
 import { bytesOf, type Command } from "../../api/typed-call.js";
@@ -15,11 +15,14 @@ import { groupRemoved, notExecuted, unexplained } from "../../group/outcomes.js"
 import type { Proposal, SettleProposal } from "../../group/proposals/proposal.js";
 import { acceptProposal, asProposed, refuseProposal, submitQuery } from "../../group/requests.js";
 import { type Linked, LinkedList } from "../../linked-list.js";
+import { decodeBuiltInQuery, encodeBuiltInResult } from "../../wire/built-in-calls.js";
+import { addressOf } from "../../wire/object-calls.js";
 import type { RoutedRequest, Seen } from "../../wire/routed-notes.js";
 import { electionTimeouts, type HostView, isRemoved, listOf } from "../common/host-view.js";
 import { TIMEOUTS } from "../common/timeouts.js";
 import type { GroupRecord } from "../list/group-record.js";
 import { inspectGroup, isInspection } from "./inspection.js";
+import { ObjectWatches } from "./object-watches.js";
 import { mayServe } from "./rules.js";
 
 /** Called once. With neither an error nor a result, the result of a held query has not changed. */
@@ -76,6 +79,7 @@ export class LocalReplicas {
   readonly #pending = new LinkedList<Serving>();
   /** The pending requests whose group has not opened here yet, by group. */
   readonly #early = new Map<number, Set<Serving>>();
+  readonly #watches = new ObjectWatches();
   #isClosing = false;
 
   constructor(host: ReplicaView) {
@@ -107,6 +111,7 @@ export class LocalReplicas {
 
   /** Called after each turn of a group. A turn of group 0 can change the list. */
   review(group: Group): void {
+    this.#watches.review();
     if (this.#early.size === 0) return;
     const sets = group === this.#host.root ? [...this.#early.values()] : [this.#early.get(group.number) ?? []];
     for (const early of sets) for (const serving of early) this.#begin(serving, group.clock.now());
@@ -117,6 +122,7 @@ export class LocalReplicas {
    * overload, another host would only put them at the end of its own queue.
    */
   tick(now: Micros): void {
+    this.#watches.tick(now);
     const patience = electionTimeouts(this.#host.root, TIMEOUTS.routePatience);
     for (const serving of this.#pending.remaining()) {
       const { node } = serving;
@@ -135,7 +141,7 @@ export class LocalReplicas {
     invariant(serving.node === null, "a routed request reaches one replica, once", node.name ?? "");
     serving.node = node;
     if (operation === "command") this.#propose(serving, node, asProposed(node, message), expiresAt - now, this.#settleCommand);
-    else if (isInspection(bytesOf(message))) this.#inspect(serving, node, expiresAt - now);
+    else if (isForHost(bytesOf(message))) this.#inspect(serving, node, expiresAt - now);
     else this.#query(serving, node, seen?.index ?? null, true);
   }
 
@@ -150,7 +156,7 @@ export class LocalReplicas {
     if (!isVoting(node)) return notAVoter();
     const { machine, isDropped } = node.running.runner;
     if (isDropped) return notExecuted("notLeader", "its replica is restoring a snapshot");
-    if (operation === "query" && isInspection(bytesOf(message))) return node;
+    if (operation === "query" && isForHost(bytesOf(message))) return node;
     return missingCode(namedCallsOf(machine), operation, message) ?? node;
   }
 
@@ -187,7 +193,11 @@ export class LocalReplicas {
   };
 
   #inspect(serving: Serving, node: Group, timeout: Micros): void {
-    const run = (machine: object): ProposeResult => ({ result: inspectGroup(node, machine), index: 0, term: 0 });
+    const run = (machine: object): ProposeResult => ({
+      result: serveForHost(node, machine, bytesOf(serving.message)),
+      index: 0,
+      term: 0,
+    });
     serving.abandonRead = submitQuery(node, "linearizable", Math.max(1, timeout) / 1000, run, (error, outcome) =>
       this.#finish(serving, error, outcome?.value ?? null),
     );
@@ -203,9 +213,10 @@ export class LocalReplicas {
     let hasStarted = false;
     const run = (machine: object, stopwatch?: Stopwatch): ProposeResult | { readonly barrier: Uint8Array } => {
       hasStarted = true;
-      const barrier = mayNeedBarrier && seen === null ? calls.barrierOf(machine) : null;
+      const barrier = mayNeedBarrier ? calls.barrierOf(machine, message) : null;
       if (barrier !== null) return { barrier };
-      return { result: calls.query(machine, message, stopwatch, this.#host.root), index: running.raft.lastApplied, term: 0 };
+      const result = calls.query(machine, message, stopwatch, this.#host.root);
+      return { result, index: running.raft.lastApplied, term: node.kind === undefined ? 0 : calls.idOf(machine, message) };
     };
     const settle = (error: RaftError | null, outcome: { readonly value: ReturnType<typeof run> } | null): void => {
       if (!this.#pending.has(serving)) return;
@@ -231,14 +242,26 @@ export class LocalReplicas {
     if ("barrier" in outcome)
       return this.#propose(serving, node, outcome.barrier, left, (error, result) => {
         if (!this.#pending.has(serving)) return;
-        if (result !== null) this.#query(serving, node, result.index, false);
-        else this.#finish(serving, asFailedRead(error ?? unexplained()), null);
+        const refusal = result === null ? (error ?? unexplained()) : (node.proposals.refusalIn?.(result.result) ?? null);
+        if (refusal === null) this.#query(serving, node, result?.index ?? null, false);
+        else this.#finish(serving, asFailedRead(refusal), null);
       });
-    if (seen === null || calls.digestOf(outcome.result) !== seen.digest) this.#finish(serving, null, outcome);
+    if (seen === null || watchDigestOf(calls, outcome.result, outcome.term) !== seen.digest) this.#finish(serving, null, outcome);
     else if (left <= 0) this.#finish(serving, null, null);
+    else if (this.#holdForObject(serving, node, outcome.index)) return;
     // Held queries must leave room for the group's reads. A watch beyond that polls, after a pause.
     else if (2 * node.reads.count >= node.options.maxPendingReads) this.#finish(serving, tooManyHeld(), null);
-    else this.#query(serving, node, outcome.index + 1, false);
+    else this.#query(serving, node, outcome.index + 1, true);
+  }
+
+  /** Returns false unless the query is for an object in a shard, and has seen the latest state. */
+  #holdForObject(serving: Serving, node: Group, index: number): boolean {
+    const object = addressOf(serving.message)?.object;
+    if (object === undefined || node.running?.raft.lastApplied !== index) return false;
+    serving.abandonRead = this.#watches.hold(node, object, serving.expiresAt, (hasChanged) =>
+      hasChanged ? this.#query(serving, node, index, true) : this.#finish(serving, null, null),
+    );
+    return serving.abandonRead !== null;
   }
 
   #finish(serving: Serving, error: RaftError | null, result: ProposeResult | null): void {
@@ -249,6 +272,18 @@ export class LocalReplicas {
     const early = this.#early.get(serving.group);
     if (early?.delete(serving) === true && early.size === 0) this.#early.delete(serving.group);
   }
+}
+
+/** The host serves these queries itself, so they work with every kind of state machine. */
+function isForHost(message: Uint8Array): boolean {
+  return decodeBuiltInQuery(message)?.kind === "pendingEvents" || isInspection(message);
+}
+
+function serveForHost(node: Group, machine: object, message: Uint8Array): Uint8Array {
+  const query = decodeBuiltInQuery(message);
+  if (query?.kind !== "pendingEvents") return inspectGroup(node, machine, message);
+  const { executor } = node;
+  return encodeBuiltInResult(executor === null ? [] : (executor.pendingEvents?.(query.keys) ?? query.keys));
 }
 
 function isVoting({ running }: Group): boolean {

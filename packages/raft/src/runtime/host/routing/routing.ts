@@ -47,7 +47,7 @@ export class Routing {
   #unacknowledged: Set<MemberId> | null = null;
   #onDrained: (() => void) | null = null;
 
-  constructor(host: ReplicaView, finding: Pick<CallParts, "findObject" | "knownGroup" | "locator">) {
+  constructor(host: ReplicaView, finding: Pick<CallParts, "findObject" | "knownHome" | "locator">) {
     const { root } = host;
     const candidates = new Candidates(host);
     const replicas = new LocalReplicas(host);
@@ -57,7 +57,7 @@ export class Routing {
     this.#quotas = new Quotas(root.options, 1);
     const attempts = new Attempts(root, this.#outbox, candidates);
     const timers = new Timers(root.clock, root.hostProcess.passes ?? root.clock);
-    this.#parts = { root, timers, candidates, attempts, replicas, ...finding, ended: this.#ended };
+    this.#parts = { root, kinds: host.kinds, timers, candidates, attempts, replicas, ...finding, ended: this.#ended };
     root.whenStopped.add(() => {
       const { state, failure } = root;
       for (const call of this.#calls.remaining())
@@ -71,29 +71,36 @@ export class Routing {
   }
 
   #start(request: CallRequest, settle: Call["settle"]): Call | null {
-    const refusal = this.#refusal(request);
+    const record = request.previous?.record ?? this.#parts.knownHome(request);
+    const refusal = this.#refusal(request, record?.name ?? request.name);
     if (refusal !== null) {
       this.#count(request, refusal);
       settle(refusal, null, null);
       return null;
     }
     const now = this.#root.clock.now();
-    if (request.previous === undefined) this.lastCallAt = now;
-    const call = new Call(this.#parts, request, request.previous === undefined ? now + micros(request.timeoutMs) : NEVER, settle);
+    if (request.previous === undefined && request.isInternal !== true) this.lastCallAt = now;
+    const call = new Call(
+      this.#parts,
+      request,
+      record,
+      request.previous === undefined ? now + micros(request.timeoutMs) : NEVER,
+      settle,
+    );
     this.#calls.add(call);
-    this.#quotas.count(request.name, quotaOf(request), request.message.length, 1);
+    this.#quotas.count(call.holder, quotaOf(request), request.message.length, 1);
     call.start(now);
     return call;
   }
 
   /** A watch that has been accepted is not refused later. */
-  #refusal(request: CallRequest): RaftError | null {
-    const { name, operation, message, previous } = request;
+  #refusal(request: CallRequest, holder: string): RaftError | null {
+    const { operation, message, previous } = request;
     if (this.#unacknowledged !== null && this.#root.state !== "removed") return notExecuted("closed", "this host is closed");
     return (
       refuseIfStopped(this.#root) ??
       (operation === "command" ? refuseSize(this.#root, message) : null) ??
-      (previous === undefined ? this.#quotas.refusal(name, quotaOf(request)) : null)
+      (previous === undefined ? this.#quotas.refusal(holder, quotaOf(request)) : null)
     );
   }
 
@@ -101,14 +108,14 @@ export class Routing {
     const { request } = call;
     const wasPending = this.#calls.remove(call);
     invariant(wasPending, "a routed call ends once", request.name);
-    this.#quotas.count(request.name, quotaOf(request), request.message.length, -1);
+    this.#quotas.count(call.holder, quotaOf(request), request.message.length, -1);
     this.#count(request, error);
     call.settle(error, result, call.record);
     this.#checkDrained();
   };
 
-  #count({ previous }: CallRequest, error: RaftError | null): void {
-    if (previous === undefined) this.outcomes[error?.outcome ?? "executed"] += 1;
+  #count({ previous, isInternal }: CallRequest, error: RaftError | null): void {
+    if (previous === undefined && isInternal !== true) this.outcomes[error?.outcome ?? "executed"] += 1;
   }
 
   received(hello: Hello, note: RoutedNote): void {

@@ -38,7 +38,7 @@ export class SharedWatches {
 
   /** `settle` can be called before this returns. Its result is shared, and must not be modified. */
   hold(request: CallRequest, previous: Previous, settle: Call["settle"]): Abortable {
-    const key = `${previous.record.group} ${previous.queryDigest} ${previous.seen.digest}`;
+    const key = `${previous.record.group} ${previous.queryDigest} ${previous.seen.digest} ${request.name}`;
     const watch = { request, previous, settle };
     this.#join(key, watch);
     return { giveUp: (code) => this.#leave(key, watch, code) };

@@ -26,7 +26,7 @@ export function hasSessionResults({ running }: Group): boolean {
 }
 
 function mayHaveExpired(node: Group): boolean {
-  return !node.isNonMember && (hasSessionResults(node) || node.executor?.hasKeys === true);
+  return !node.isNonMember && hasSessionResults(node);
 }
 
 export function mayHaveSuperseded(node: Group): boolean {
@@ -42,8 +42,7 @@ export function catchUp(node: Group): Task<boolean> {
 }
 
 /**
- * Stored results expire only through the log, so an idle group needs an entry. This one changes nothing else. It advances the sessions'
- * clock, and a versioned leader begins its batch by sweeping the expired keys.
+ * Sessions expire only through the log, so an idle group needs an entry. This one only advances their clock.
  */
 export function* expireResults(node: Group): Task<void> {
   if (!mayHaveExpired(node)) return;

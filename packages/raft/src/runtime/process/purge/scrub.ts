@@ -73,6 +73,8 @@ export function* runScrub(parts: ScrubParts, catchesUp: boolean, findings: Findi
       findings.add("database", subject, "the state machine has its own storage, which it must erase itself");
     if (hasSessionResults(node))
       findings.add("session", subject, "an open session keeps its latest results until its next command, or until it ends");
+    const keysMs = node.executor?.keysExpireInMs ?? null;
+    if (keysMs !== null) findings.add("session", subject, keysText(keysMs));
     const failure = yield* dropSuperseded(scrub, node);
     if (failure === null || node.removal !== null) return;
     findings.add("replica", subject, failure);
@@ -89,6 +91,12 @@ export function* runScrub(parts: ScrubParts, catchesUp: boolean, findings: Findi
   yield* log.removeThrough(sealed);
   yield* host?.eraseNames() ?? [];
   return changes;
+}
+
+/** Groups with the same text share a finding, so the time is rounded up. */
+function keysText(expireInMs: number): string {
+  const minutes = Math.ceil(expireInMs / 900_000) * 15 || 15;
+  return `calls with a key have stored their results, which expire within ${minutes} minutes of running, or once their events are handled. Purge again after that`;
 }
 
 function* forEach(nodes: readonly Group[], body: (node: Group) => Task<void>, max: number): Task<void> {

@@ -1,0 +1,101 @@
+/** The leader of a shard. It raises the shard's version, and connects the objects' migrations and timers to its batches. */
+import { type LeaderContext, pendingMigration } from "../../runtime/api/executor.js";
+import { NONE } from "../values/change.js";
+import { BUSY, type CommandBatch, type ObjectGate } from "../versioned/command-batch.js";
+import { Leader } from "../versioned/leader.js";
+import type { StagedCell } from "../versioned/staged-cell.js";
+import type { Step } from "../versioned/steps.js";
+import { type AppliedShard, ObjectMigrations } from "./object-migrations.js";
+import { ShardTimers } from "./shard-timers.js";
+
+/** Objects with events cannot be packed. */
+const MAX_OBJECTS_WITH_EVENTS = 10_000;
+const CROWDED = `${MAX_OBJECTS_WITH_EVENTS} objects of its shard have unhandled events: try again later, and check that their handlers keep up`;
+
+export class ShardLeader extends Leader<AppliedShard> {
+  readonly gate: ObjectGate;
+  readonly #migrations: ObjectMigrations;
+  readonly #timers: ShardTimers;
+
+  constructor(applied: AppliedShard, context: LeaderContext) {
+    super(applied, context);
+    const migrations = new ObjectMigrations(this);
+    this.#migrations = migrations;
+    this.#timers = new ShardTimers(applied.objects, {
+      prepare: (batch, staged) => this.#prepareForTimer(batch, staged),
+      fireNext: (...request) => this.fireNext(...request),
+    });
+    this.gate = {
+      isBusy: (object) => migrations.busyObject === object,
+      admit: (staged, stopwatch) => migrations.admit(staged, stopwatch),
+      migrateInParts: ({ object }) => void migrations.want(object as string),
+      restore: (staged, token) => migrations.restore(staged, token),
+      obstacleToEvents: () => (applied.withEvents.size >= MAX_OBJECTS_WITH_EVENTS ? CROWDED : null),
+    };
+  }
+
+  protected reset(): void {
+    this.#migrations.reset();
+    this.#timers.reset();
+  }
+
+  protected hasAbandonedParts(): boolean {
+    return this.applied.hasParts && this.#migrations.busyObject === undefined;
+  }
+
+  // ---- Own work ----
+
+  protected workMs(): number {
+    if (this.#migrations.hasWork) return 0;
+    return pendingMigration(this.applied) === null ? this.#timers.idleMs(Date.now()) : Number.POSITIVE_INFINITY;
+  }
+
+  protected *work(batch: CommandBatch): Generator<Uint8Array | null, void> {
+    const now = Date.now();
+    if (pendingMigration(this.applied) === null && this.#timers.idleMs(now) <= 0)
+      yield* this.inSlice(batch, () => this.#timers.step(batch, now));
+    if (this.#migrations.hasWork) yield* this.inSlice(batch, () => this.#migrations.step(batch));
+  }
+
+  #prepareForTimer(batch: CommandBatch, staged: StagedCell): "ready" | "busy" | "failed" {
+    const admission = batch.isBusy(staged) ? BUSY : this.#migrations.admit(staged, batch.stopwatch);
+    if (admission === null) return "ready";
+    if ("message" in admission) return admission === BUSY ? "busy" : "failed";
+    if (!batch.addSteps(admission, staged.object)) this.#migrations.want(staged.object as string);
+    return "busy";
+  }
+
+  // ---- Versions ----
+
+  versionFailure(): string | null {
+    return this.#migrations.trialFailure;
+  }
+
+  override warnings(): readonly string[] {
+    return [...super.warnings(), ...[this.#migrations.failure].filter((failure) => failure !== null)];
+  }
+
+  protected isChangingVersion(): boolean {
+    return this.applied.isPristine || this.mayChangeVersion();
+  }
+
+  protected *changeVersion(batch: CommandBatch): Generator<Uint8Array | null, void> {
+    const { applied } = this;
+    const { header, definition, code, objects } = applied;
+    const pending = pendingMigration(applied);
+    if (pending !== null && !this.#migrations.isProven) return yield* this.inSlice(batch, () => this.#migrations.step(batch));
+    const isEmpty = objects.versions.size === 0;
+    // The steps that this code lacks were needed only by objects that are gone.
+    const next = Math.max(pending ?? header.version + 1, isEmpty ? definition.versioning.oldest : 0);
+    const version = applied.isPristine ? code.allowed : Math.min(next, code.allowed);
+    const steps: Step[] = [];
+    const record = this.recordOf(version);
+    if (record !== undefined) steps.push({ kind: "paths", record });
+    const { lowestVersion } = applied;
+    if (isEmpty || !definition.versioning.migrations.keys().some((each) => each > lowestVersion && each <= version))
+      steps.push({ kind: "floor", version });
+    // Timers that have been failing on the old state are tried again after the migration.
+    this.reset();
+    yield batch.migration(version, NONE, steps);
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * Asks the senders of events which of them are still pending, so that their recipients keep their keys
+ * (machine/versioned/key-expiry.ts). In doubt, an event counts as pending.
+ *
+ * A sender has no events only if a linearizable read of the list lacks it, and no restore may bring it. Anyone can forge a key, so an
+ * unknown sender costs nothing beyond that read.
+ */
+import { senderIn } from "../../api/event-keys.js";
+import { submitRead } from "../../group/requests.js";
+import { call, runTask, type Task, together } from "../../task.js";
+import { builtInResult, encodeBuiltIn } from "../../wire/built-in-calls.js";
+import type { Root } from "../common/host-view.js";
+import type { GroupList } from "../list/group-list.js";
+import type { Routing } from "./routing.js";
+
+const MAX_CONCURRENT = 64;
+
+export function findPending(
+  root: Root,
+  routing: Routing,
+  keys: readonly string[],
+  done: (pending: ReadonlySet<string>) => void,
+): void {
+  runTask(
+    () => askSenders(root, routing, keys),
+    (_error, pending) => done(pending ?? new Set(keys)),
+  );
+}
+
+function* askSenders(root: Root, routing: Routing, keys: readonly string[]): Task<ReadonlySet<string>> {
+  const list = yield* call<GroupList>((done) => submitRead(root, "linearizable", undefined, done));
+  if (list.reservations.restore !== null) return new Set(keys);
+  const pending = new Set<string>();
+  // Several names can have one hash, and a group that is being removed or restored cannot be asked.
+  const questions = [...Map.groupBy(keys, senderIn)].flatMap(([sender, asked]) =>
+    list.names.ofSender(sender).map(({ name, group }) => ({ name, asked, isListed: list.has(group) })),
+  );
+  const ask = function* ({ name, asked, isListed }: (typeof questions)[number]): Task<void> {
+    for (const key of (isListed ? yield* pendingIn(routing, name, asked) : null) ?? asked) pending.add(key);
+  };
+  yield* together(
+    questions.map((question) => () => ask(question)),
+    MAX_CONCURRENT,
+  );
+  return pending;
+}
+
+/** Returns null if the group does not respond. */
+function* pendingIn(routing: Routing, name: string, keys: readonly string[]): Task<readonly string[] | null> {
+  const message = encodeBuiltIn({ kind: "pendingEvents", keys });
+  const request = { name, operation: "query", message, caller: "", timeoutMs: undefined, isInternal: true } as const;
+  try {
+    const { result } = yield* call<{ readonly result: Uint8Array }>((done) => routing.submit(request, done));
+    return builtInResult(result) as readonly string[];
+  } catch {
+    return null;
+  }
+}
