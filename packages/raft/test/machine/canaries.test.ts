@@ -159,7 +159,9 @@ test("a new group does not wait for a voter whose host cannot run it", async () 
   for (const name of NAMES) {
     const call = order(name).keys();
     // The election takes a timeout of its own if c is the first candidate.
-    while (fleet.at("a").host.find(`order/${name}`)?.node.leader() == null) await fleet.pass(20);
+    const { host } = fleet.at("a");
+    const home = () => host.knownHome({ name: `order/${name}`, kind: "order" })?.name ?? "";
+    while (host.find(home())?.node.leader() == null) await fleet.pass(20);
     const electedAt = fleet.now;
     await fleet.settled(call);
     expect(fleet.now - electedAt).toBeLessThan(0.3);

@@ -66,7 +66,7 @@ test("with one slot, each event waits for the previous acknowledgement", async (
 
 test("handlers do not wait for acknowledgements, which share entries, and settle waits for those", async () => {
   const { cluster, leader } = await distantCluster(post, { nodeOptions: { maxEntryBytes: 1024 } });
-  await Promise.all(Array.from({ length: 20 }, () => post.client(leader).send("mail", 25)));
+  await Promise.all(Array.from({ length: 50 }, () => post.client(leader).send("mail", 10)));
   const { lastLogIndex } = leader.status();
   const mail = vi.fn<Handler>();
   post.handle(leader, { mail });

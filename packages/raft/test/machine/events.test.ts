@@ -52,19 +52,22 @@ test("a name whose handlers hang leaves a slot for the others", async () => {
   expect(hook).toHaveBeenCalledTimes(15);
 });
 
-test("with a single slot, a name whose handler failed lets the others go first", async () => {
-  const hook = vi.fn<Handler>(untilAborted);
-  const hooksBefore: number[] = [];
-  const mail = (): number => hooksBefore.push(hook.mock.calls.length);
-  start(
+test("with a single slot, a failed event keeps its place, and later events of any name wait for it", async () => {
+  const seen: string[] = [];
+  const grant: Handler = (index, { attempt }) => {
+    seen.push(`grant ${index}`);
+    if (index === 0 && attempt < 3) throw new Error("refused");
+  };
+  const { pending } = start(
     [
-      ["hook", 100],
-      ["mail", 1],
+      ["grant", 2],
+      ["revoke", 1],
     ],
-    { hook, mail },
-    { concurrency: 1, timeoutMs: 5, onError: () => undefined },
+    { grant, revoke: (index) => seen.push(`revoke ${index}`) },
+    { concurrency: 1, retryDelayMs: 5, onError: () => undefined },
   );
-  await eventually(() => hooksBefore).toEqual([1]);
+  await eventually(pending).toBe(0);
+  expect(seen).toEqual(["grant 0", "grant 0", "grant 0", "grant 1", "revoke 0"]);
 });
 
 test("a backlog whose handler throws or is missing takes many turns, and causes few warnings", async () => {

@@ -138,8 +138,7 @@ describe("the limits", () => {
     for (const key of "abcde") await add(key);
     await expect(add("f")).rejects.toMatchObject({ code: "overloaded", reason: "keysFull", outcome: "not-executed" });
     expect([await add("a"), await machine.client.add(0)]).toEqual([1, 5]);
-    machine.advance(60_001);
-    await machine.client.add(0);
+    machine.advance(75_001);
     expect(await add("f")).toBe(6);
   });
 
@@ -246,7 +245,7 @@ describe("in a cluster", () => {
     expect([await client.add(1), await client.add(1)]).toEqual([1, 1]);
   });
 
-  test("the time without a leader does not count, and an idle group sweeps once", async () => {
+  test("the time without a leader does not count, and an idle group writes nothing once its keys are swept", async () => {
     const brief = tillOf({ keyMs: 10_000 });
     await using cluster = await createTestCluster(brief);
     const add = async (key: string) => brief.client(await cluster.leader(), { key }).add(1);
@@ -256,9 +255,10 @@ describe("in a cluster", () => {
     cluster.heal();
     expect([await add("a"), await add("b")]).toEqual([1, 2]);
     const leader = await cluster.leader();
+    await cluster.advance(13_000);
+    for (const node of cluster.nodes) expect(await node.read((machine) => keysOf(machine).bytes)).toBe(0);
     const before = leader.status().lastApplied;
     await cluster.advance(30_000);
-    expect(leader.status().lastApplied).toBe(before + 1);
-    for (const node of cluster.nodes) expect(await node.read((machine) => keysOf(machine).bytes)).toBe(0);
+    expect(leader.status().lastApplied).toBe(before);
   });
 });

@@ -110,7 +110,9 @@ describe("admin", () => {
     const { admin, status } = withSales(1);
     Object.assign(status, { role: "follower", leader: { name: "b" } });
     expect(await admin.timers()).toHaveLength(1);
-    await expect(admin.cancelTimer(1)).rejects.toThrow('call it on b, or first call node.transferLeadership({ to: "a" })');
+    await expect(admin.repair(() => undefined)).rejects.toThrow(
+      'call it on b, or first call node.transferLeadership({ to: "a" })',
+    );
   });
 });
 

@@ -190,7 +190,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
   }
 
   #idleMs(): number {
-    return atTime(this.#now, () => this.#leader.idleMs());
+    return atTime(this.#now, () => Math.min(this.#leader.idleMs(), this.#leader.sweepMs?.() ?? Number.POSITIVE_INFINITY));
   }
 
   #execute(command: Uint8Array): Uint8Array | undefined {
@@ -199,7 +199,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     return result;
   }
 
-  /** Does the machine's own work that is due: migrations and timers. */
+  /** Does the machine's own work that is due: migrations, timers and sweeps of keys. */
   #settle(): void {
     for (let count = 0; this.#idleMs() <= 0; count += 1) {
       if (count === MAX_BATCHES_AT_ONCE)
