@@ -334,9 +334,9 @@ export function createGroupHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine>,
   makePorts: () => Ports,
   holdWeakly?: HoldWeakly,
-  newRaft?: GroupHostOptions<Machine>["newRaft"],
+  forTools?: Pick<GroupHostOptions<Machine>, "newRaft" | "unpackedBytes">,
 ): GroupHost<Machine> {
-  return new GroupHost<Machine>({ ...checkHostOptions(options), holdWeakly, newRaft }, makePorts());
+  return new GroupHost<Machine>({ ...checkHostOptions(options), holdWeakly, ...forTools }, makePorts());
 }
 
 /** Validates the values of a host's options and fills in defaults. Throws a RaftError. */

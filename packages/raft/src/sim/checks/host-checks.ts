@@ -9,6 +9,9 @@ import type { Payload } from "../../runtime/wire/payload.js";
 import type { VirtualClock } from "../ports/virtual-clock.js";
 import { GroupChecks } from "./group-checks.js";
 
+/** Nothing may depend on which objects a host has packed, so the hosts take turns with no limit, a budget of 0, and one for a few objects. */
+const UNPACKED_BYTES = [undefined, 0, 64 * 1024];
+
 export interface HostListeners {
   /** Takes the place of the host's `onGroupEvent`. */
   readonly happened: (record: GroupRecord, event: NodeEvent) => void;
@@ -22,6 +25,7 @@ export class HostChecks {
   readonly #groups = new Map<number, GroupChecks>();
   /** The host that last started at each address. */
   readonly #names = new Map<string, string>();
+  #starts = 0;
 
   constructor(complain: (text: string) => never) {
     this.#complain = complain;
@@ -37,7 +41,8 @@ export class HostChecks {
     this.#names.set(address, name);
     const newRaft = (group: number, start: RaftStart): Raft =>
       this.#of(group).newRaft(name, clock, start, host.nodeOf(group)?.founding ?? null, (output) => stepped?.(group, output));
-    const host = createGroupHost(options, () => ports, undefined, newRaft);
+    const unpackedBytes = UNPACKED_BYTES[this.#starts++ % UNPACKED_BYTES.length];
+    const host = createGroupHost(options, () => ports, undefined, { newRaft, unpackedBytes });
     const open = host.transfers.open.bind(host.transfers);
     host.transfers.open = (to, job, group, run) => {
       if (job === "fillAndLoad") this.#of(group).isRestored = true;
