@@ -175,7 +175,7 @@ test("a timer that throws fails the test with failOnError", async () => {
   silenceWarnings();
   const cluster = await createTestHosts(OPTIONS, { failOnError: true });
   await cluster.host("a").objects.org("acme").remind("explode");
-  await expect(cluster.skip(DAY_MS)).rejects.toThrow(/in group org\/acme, .*the timer is broken.*seed 1/s);
+  await expect(cluster.skip(DAY_MS)).rejects.toThrow(/in group \/org\/8\/16, .*the object "acme" .*the timer is broken.*seed 1/s);
   await expect(cluster.close()).rejects.toThrow("the timer is broken");
 });
 
@@ -207,5 +207,5 @@ test("mistakes are explained, and change nothing", async () => {
   expect(() => cluster.host("z")).toThrow("one of the IDs a, b, c");
   await cluster.host("a").objects.org("acme").open("printer");
   for (const id of "bc") cluster.crash(id);
-  await expect(cluster.settle({ timeoutMs: 3000 })).rejects.toThrow(/b: down.*without a leader.*: org\/acme/s);
+  await expect(cluster.settle({ timeoutMs: 3000 })).rejects.toThrow(/b: down.*without a leader.*: \/org\/8\/16/s);
 });

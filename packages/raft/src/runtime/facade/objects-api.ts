@@ -7,6 +7,7 @@ import type { StateMachine } from "../api/state-machine.js";
 import { sendCall } from "../api/typed-call.js";
 import { notExecuted } from "../group/outcomes.js";
 import { deadline } from "../group/requests.js";
+import { listOf } from "../host/common/host-view.js";
 import { readOnceRestored } from "../host/common/restore-waits.js";
 import type { GroupHost } from "../host/group-host.js";
 import type { Removed } from "../host/groups/group-calls.js";
@@ -135,7 +136,7 @@ function existingHome(host: Host, object: ObjectName, options: RequestOptions): 
   return reading(host, object.name, options, (groups) => {
     const home = homeOf(groups, object) ?? "";
     const record = groups.find(home) ?? groups.findRemoving(home);
-    if (record === null) throw noSuchObject(object);
+    if (record?.kind !== object.kind) throw noSuchObject(object);
     return record;
   });
 }
@@ -155,11 +156,17 @@ async function removeFromShard(host: Host, { name, kind }: ObjectName, { timeout
 /** For the calls that take the name of a group or of an object. Resolves with null unless the name would be that of an object in a shard. */
 async function inShard(host: Host, name: string, options: RequestOptions): Promise<{ object: ObjectName; shard: string } | null> {
   const object = objectNamed(name);
-  if (object === null || !host.kinds.has(object.kind) || host.find(name) !== null) return null;
+  if (object === null || !knowsKind(host, object.kind) || host.find(name) !== null) return null;
   const { shard } = await reading(host, name, options, (groups) => ({
     shard: groups.isTaken(name) ? null : homeOf(groups, object),
   }));
   return shard === null ? null : { object, shard };
+}
+
+/** During a deploy, a host also routes the calls for a kind that its code lacks. */
+function knowsKind({ kinds, root }: Host, kind: string): boolean {
+  const list = listOf(root);
+  return kinds.has(kind) || (list !== "notStarted" && list.names.shardCountOf(kind) !== undefined);
 }
 
 /** Implements `host.removeGroup`. */

@@ -67,7 +67,7 @@ import { GroupSurveys } from "./locating/group-surveys.js";
 import { knownGroup, locateByName } from "./locating/locate-call.js";
 import type { GroupLocation } from "./locating/location.js";
 import { KindGuard } from "./objects/kind-guard.js";
-import { findObject, homeOf } from "./objects/object-finder.js";
+import { findObject, listedHomeOf } from "./objects/object-finder.js";
 import { ObjectMemory } from "./objects/object-memory.js";
 import { Capacity } from "./placement/capacity.js";
 import type { PlacementOptions } from "./placement/options.js";
@@ -495,8 +495,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     if (group !== null && (kind === undefined || group.kind === kind)) return group;
     if (list === "notStarted") return null;
     const object = kind === undefined ? (list.isTaken(name) ? null : objectNamed(name)) : { name, kind };
-    const shard = object && list.find(homeOf(list, object) ?? "");
-    return shard?.kind !== undefined && knownGroup(root, this.#local, shard.name) === shard ? shard : null;
+    const shard = object && listedHomeOf(list, object);
+    return shard !== null && knownGroup(root, this.#local, shard.name) === shard ? shard : null;
   }
 
   isForeign(record: GroupRecord): boolean {

@@ -9,6 +9,7 @@ import { openClientSession } from "../../../src/runtime/group/sessions/client-se
 import type { RaftError } from "../../../src/runtime/index.js";
 import { replaceFile } from "../../../src/runtime/log/replace-file.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
+import { HOMES, storeObjectsIn } from "./objects/object-hosts.js";
 import { RecoveryWorld, upTo } from "./recovery-world.js";
 import { commandOf, Ledger, type VirtualHost, type VirtualHostsOptions } from "./virtual-hosts.js";
 
@@ -523,27 +524,35 @@ describe("objects", () => {
     commands: { add: (state, text: string) => state.notes.push(text), take: (state) => state.notes.pop() },
   });
 
-  test.each(["purge", "a day"])("%s removes a removed object, a deleted value and the result of an expired key", async (how) => {
-    const world = new World({ ...SLOW, ...DEFAULT_LOG, objects: { user } });
-    world.until("the hosts are ready", () => world.hosts.every(({ host }) => host.root.running !== null));
-    const { objects } = createHostApi(world.at("a").host) as unknown as RaftHost<Ledger, { user: typeof user }>;
-    const patient = { timeoutMs: HOUR_MS };
-    for (const name of [NAME, "bob"]) await world.settle(objects.user(name, patient).add(SECRET));
-    await world.settle(objects.user.remove(NAME, patient));
-    expect(await world.settle(objects.user("bob", { ...patient, key: "old" }).take())).toBe(SECRET);
-    // An idle group sweeps by itself only once this later key has expired too.
-    world.run(0.8 * HOUR_MS);
-    const repeat = () => world.settle(objects.user("bob", { ...patient, key: "new" }).add("kept"));
-    await repeat();
-    world.run(0.3 * HOUR_MS);
-    for (const text of [SECRET, NAME]) expect(world.holding(text).length).toBeGreaterThanOrEqual(3);
-    if (how === "purge") expect([world.purge(), await repeat()]).toEqual([NOTHING_LEFT, 1]);
-    else world.run(24 * HOUR_MS);
-    expect([world.holding(SECRET), world.holding(NAME)]).toEqual([[], []]);
-    // The last key expires, and the scrubs end.
-    world.run(26 * HOUR_MS);
-    const { operations } = world;
-    world.run(24 * HOUR_MS);
-    expect(world.operations).toBe(operations);
-  });
+  const CASES = HOMES.flatMap((home) => ["purge", "a day"].map((how) => [how, home] as const));
+
+  test.each(CASES)(
+    "%s removes a removed object, a deleted value and the result of an expired key from a %s",
+    async (how, home) => {
+      storeObjectsIn(home);
+      const world = new World({ ...SLOW, ...DEFAULT_LOG, objects: { user } });
+      world.until("the hosts are ready", () => world.hosts.every(({ host }) => host.root.running !== null));
+      const { objects } = createHostApi(world.at("a").host) as unknown as RaftHost<Ledger, { user: typeof user }>;
+      const patient = { timeoutMs: HOUR_MS };
+      for (const name of [NAME, "bob"]) await world.settle(objects.user(name, patient).add(SECRET));
+      await world.settle(objects.user.remove(NAME, patient));
+      expect(await world.settle(objects.user("bob", { ...patient, key: "old" }).take())).toBe(SECRET);
+      world.run(0.8 * HOUR_MS);
+      const repeat = () => world.settle(objects.user("bob", { ...patient, key: "new" }).add("kept"));
+      await repeat();
+      // A key lasts for an hour, and is swept within a further quarter.
+      world.run(0.5 * HOUR_MS);
+      for (const text of [SECRET, NAME]) expect(world.holding(text).length).toBeGreaterThanOrEqual(3);
+      const keysLeft = ["a", "b", "c"].map((name): unknown => expect.stringMatching(`^${name} session group .*with a key`));
+      if (how === "purge") expect([found(world.purge()), await repeat()]).toEqual([keysLeft, 1]);
+      else world.run(24 * HOUR_MS);
+      expect([world.holding(SECRET), world.holding(NAME)]).toEqual([[], []]);
+      // The last key expires, and the scrubs end.
+      world.run(26 * HOUR_MS);
+      expect(world.holding(":addnew")).toEqual([]);
+      const { operations } = world;
+      world.run(24 * HOUR_MS);
+      expect(world.operations).toBe(operations);
+    },
+  );
 });

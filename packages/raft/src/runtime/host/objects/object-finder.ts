@@ -52,6 +52,12 @@ export function homeOf(list: GroupList, object: ObjectName): string | null {
   return count === undefined ? null : shardNameOf(object, count);
 }
 
+/** The listed group or shard of an object. A group without a kind is neither, even if it has the name. */
+export function listedHomeOf(list: GroupList, object: ObjectName): GroupRecord | null {
+  const record = list.find(homeOf(list, object) ?? "");
+  return record?.kind === object.kind ? record : null;
+}
+
 export function shardNameOf(object: ObjectName, count: number): string {
   return shardName({ kind: object.kind, index: shardIndexOf(nameOfObject(object), count), count });
 }
@@ -99,12 +105,15 @@ function* create(
 ): Task<RaftError | ProposeResult | null> {
   const { root, calls, shardCounts } = parts;
   const list = yield* awaitProtocol(call, parts);
-  const hasShards = list !== null && !list.isGrouped(object);
-  const refusal = hasShards ? null : reasonNotToCreate(parts, object, command);
+  const refusal = list === null ? reasonNotToCreate(parts, object, command) : null;
   if (refusal !== null) return refusal;
   const { kind } = object;
-  const name = hasShards ? shardNameOf(object, list.names.shardCountOf(kind) ?? (shardCounts.get(kind) as number)) : object.name;
-  if (hasShards && list.find(name) !== null) return null;
+  const name = list === null ? object.name : (homeOf(list, object) ?? shardNameOf(object, shardCounts.get(kind) as number));
+  if (list !== null && (list.isGrouped(object) || list.find(name) !== null)) {
+    // A replica may have said that this group is gone, which this host's list does not know yet.
+    yield* requestList(call, root);
+    return null;
+  }
   const added = yield* attempt(calls.add(call, { name, kind }, null));
   throwIfStopped(root);
   if (!(added instanceof RaftError)) return null;

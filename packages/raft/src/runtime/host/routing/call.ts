@@ -29,6 +29,7 @@ import type { AbortableCall } from "../../process/abortable-call.js";
 import { startCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
 import type { Timer, Timers } from "../../timers.js";
+import { decodeBuiltInCommand } from "../../wire/built-in-calls.js";
 import { addressed, MISSING } from "../../wire/object-calls.js";
 import type { RoutedError, RoutedReply, RoutedRequest, Seen } from "../../wire/routed-notes.js";
 import { electionTimeouts, isRemoved, listOf, ownIdOf, type Root, started } from "../common/host-view.js";
@@ -37,7 +38,7 @@ import { TIMEOUTS } from "../common/timeouts.js";
 import type { GroupName, GroupRecord } from "../list/group-record.js";
 import { nameOfObject, noSuchObject, type ObjectName, objectNamed } from "../list/object-names.js";
 import type { GroupLocator } from "../locating/group-locator.js";
-import { type Found, homeOf } from "../objects/object-finder.js";
+import { type Found, listedHomeOf } from "../objects/object-finder.js";
 import type { Attempt, AttemptOwner, Attempts } from "./attempts.js";
 import type { Candidates } from "./candidates.js";
 import { routedErrorOf } from "./incoming-calls.js";
@@ -154,7 +155,7 @@ export class Call implements AttemptOwner, Linked<Call> {
     this.#lookUp((group) => {
       [this.#tried, this.#located] = [NOBODY, null];
       const [list, object] = [listOf(started(root)), mayBeObject ? objectNamed(name) : null];
-      this.record = group ?? (object && list.find(homeOf(list, object) ?? ""));
+      this.record = group ?? (object && listedHomeOf(list, object));
       if (this.record === null) this.#finish(noSuchGroup(name), null);
       else this.#next(this.record, root.clock.now());
     });
@@ -169,7 +170,7 @@ export class Call implements AttemptOwner, Linked<Call> {
     this.#tried = NOBODY;
     this.#located = null;
     let isOver = false;
-    const giveUp = findObject(object, operation === "command" ? bytesOf(message) : null, this.#expiresAt, (error, found) => {
+    const giveUp = findObject(object, operation === "command" ? ifCreating(message) : null, this.#expiresAt, (error, found) => {
       isOver = true;
       this.#abandonLookup = null;
       if (this.#isSettled) return;
@@ -427,6 +428,13 @@ export class Call implements AttemptOwner, Linked<Call> {
     if (local !== null)
       this.#parts.replicas.giveBack(local, notExecuted("aborted", "the call has ended, or was retried on another host"));
   }
+}
+
+/** Removing an object, or one of its timers or events, creates neither the object nor its shard. */
+function ifCreating(command: Command): Uint8Array | null {
+  const bytes = bytesOf(command);
+  const kind = decodeBuiltInCommand(bytes)?.kind;
+  return kind === "discard" || kind === "remove" ? null : bytes;
 }
 
 /** A route has no other place to send the program to, and a host that has stopped must not be mistaken for the caller's own. */

@@ -1,6 +1,7 @@
 /** Virtual hosts with two kinds of object, of which one sends messages to the other. */
 import { defineMachine, type RaftHost, Rejection, type StateMachine } from "../../../../src/index.js";
 import { createHostApi } from "../../../../src/runtime/facade/raft-host.js";
+import { oldMembers } from "../../old-members.js";
 import { Fleet } from "../fleet.js";
 import type { VirtualHostsOptions } from "../virtual-hosts.js";
 
@@ -19,6 +20,14 @@ export const org = defineMachine({
     },
     remind(state) {
       state.reminded = this.name;
+    },
+    /** Tells a user, and destroys the object. */
+    close(_state, to?: string): void {
+      if (to !== undefined) this.emit("assigned", { to, ticket: "closed" });
+      this.destroy();
+    },
+    closeLater(_state, delayMs: number): number {
+      return this.after(delayMs, "close");
     },
     crash(): void {
       throw new TypeError("a bug");
@@ -42,6 +51,15 @@ export const user = defineMachine({
 export const KINDS = { org, user };
 export type ObjectHost = RaftHost<StateMachine, typeof KINDS>;
 
+/** Where a new object is stored. It gets a group of its own while a host speaks the protocol of release 0.14.0. */
+export const HOMES = ["shard", "group"] as const;
+export type Home = (typeof HOMES)[number];
+
+/** Call it before the hosts start. */
+export function storeObjectsIn(home: Home): void {
+  if (home === "group") oldMembers("a");
+}
+
 export class ObjectHosts extends Fleet {
   readonly #apis = new WeakMap<object, ObjectHost>();
 
@@ -55,6 +73,13 @@ export class ObjectHosts extends Fleet {
     const api = this.#apis.get(host) ?? (createHostApi(host) as unknown as ObjectHost);
     this.#apis.set(host, api);
     return api;
+  }
+
+  /** The names of the groups that a host knows, including the shards. */
+  groupsOf(name: string): readonly string[] {
+    return this.on(name)
+      .status()
+      .groups.map((group) => group.name);
   }
 
   restart(name: string): void {

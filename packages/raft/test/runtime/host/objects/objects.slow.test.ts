@@ -1,25 +1,22 @@
 /** The rules of `host.objects`, one scenario each. test/sim/groups/random-objects.slow.test.ts checks them under random faults. */
-import { describe, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { CommandError, defineMachine, Rejection } from "../../../../src/index.js";
 import { MAX_GROUPS } from "../../../../src/runtime/host/placement/capacity.js";
 import { createTestMachine } from "../../../../src/testing.js";
 import { counter } from "../fleet.js";
-import { KINDS, ObjectHosts, org, user } from "./object-hosts.js";
+import { HOMES, KINDS, ObjectHosts, org, storeObjectsIn, user } from "./object-hosts.js";
 
 const MISSING = { reason: "groupNotFound", outcome: "not-executed" };
 const PLACED = { options: { placement: { replicas: 3 } } };
 
-describe("the first command", () => {
+describe.each(HOMES)("the first command to an object in a %s", (home) => {
+  beforeEach(() => storeObjectsIn(home));
+
   test("creates one object, however many hosts send it", async () => {
     const world = new ObjectHosts("abcde", PLACED);
     const results = await world.settled(Promise.all(Array.from("abcdeabcde", (at) => world.on(at).objects.org("acme").open(at))));
     expect(results.sort((a, b) => a - b)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
-    expect(
-      world
-        .on("a")
-        .status()
-        .groups.map(({ name }) => name),
-    ).toEqual(["org/acme"]);
+    expect(world.groupsOf("a")).toEqual([home === "shard" ? "/org/8/16" : "org/acme"]);
   });
 
   test("creates nothing if it throws, and neither does a query or a watch", async () => {
@@ -38,6 +35,14 @@ describe("the first command", () => {
     await expect(world.settled(org.remove("acme"))).rejects.toMatchObject(MISSING);
     await expect(world.settled(org.admin("acme").timers())).rejects.toMatchObject(MISSING);
     expect(await world.settled(org.list())).toEqual([]);
+  });
+
+  test("is not one that cancels a timer or drops an event", async () => {
+    const world = new ObjectHosts("abc");
+    const admin = world.on("a").objects.org.admin("acme");
+    await expect(world.settled(admin.cancelTimer(1))).rejects.toMatchObject(MISSING);
+    await expect(world.settled(admin.dropEvent(1))).rejects.toMatchObject(MISSING);
+    expect(world.groupsOf("a")).toEqual([]);
   });
 
   test("with a key reports a missing object instead of a rejection that a repetition would not get", async () => {
@@ -68,7 +73,7 @@ describe("the first command", () => {
     world.start("c");
     world.until("c is open", () => world.at("c").opened);
     const { org } = world.on("c").objects;
-    expect(world.on("c").group("org/acme")).toBeNull();
+    expect(world.groupsOf("c")).toEqual([]);
     const calls = [org("acme").assign("t", "ada"), org("acme").tickets(), org.list()];
     expect(await world.settled(Promise.all(calls))).toEqual([undefined, ["t"], ["acme"]]);
   });
@@ -102,7 +107,8 @@ describe("the first command", () => {
 });
 
 describe("names", () => {
-  test("reach commands, timers, queries and handlers, also after a restart from snapshots", async () => {
+  test.each(HOMES)("reach commands, timers, queries and handlers in a %s, also after a restart from snapshots", async (home) => {
+    storeObjectsIn(home);
     const world = new ObjectHosts("abc", { options: { snapshotLogEntries: 2 } });
     const name = `a/${"é".repeat(124)}z`;
     await world.settled(world.on("a").objects.org(name).open("t"));
@@ -128,7 +134,8 @@ describe("names", () => {
     expect(() => new ObjectHosts("a").on("a").objects.org(name as string)).toThrow(words);
   });
 
-  test("belong either to an object or to stateMachine", async () => {
+  test("of groups belong either to an object or to stateMachine", async () => {
+    storeObjectsIn("group");
     const world = new ObjectHosts("abc", { options: { stateMachine: counter as never } });
     const host = world.on("a");
     const hooked: string[] = [];
@@ -137,11 +144,25 @@ describe("names", () => {
     await world.settled(host.objects.org("acme").open("t"));
     const { org } = host.objects;
     const taken = { code: "invalidArgument", reason: "groupExists", outcome: "not-executed" };
-    const calls = [org("plain").open("t"), org("plain").crash(), org("plain").tickets(), org.remove("plain")];
-    const errors = [...calls, host.createGroup("org/acme")].map((call) => call.catch((error: unknown) => error));
-    expect(await world.settled(Promise.all(errors))).toMatchObject(Array(5).fill(taken));
+    const calls = [org("plain").open("t"), org("plain").crash(), org("plain").tickets(), host.createGroup("org/acme")];
+    const errors = [...calls, org.remove("plain")].map((call) => call.catch((error: unknown) => error));
+    expect(await world.settled(Promise.all(errors))).toMatchObject([taken, taken, taken, taken, MISSING]);
     expect(await world.settled(counter.at(host.route("org/plain") as never).add())).toBe(1);
     expect([await world.settled(org.list()), hooked]).toEqual([["acme"], ["org/plain"]]);
+  });
+
+  test("of other groups never lead an object's calls to those groups", async () => {
+    const world = new ObjectHosts("abc", { options: { stateMachine: counter as never } });
+    const host = world.on("a");
+    const { org } = host.objects;
+    const plain = ["/org/8/16", "org/plain"];
+    for (const name of plain) await world.settled(host.createGroup(name));
+    expect(await world.settled(org("plain").open("t"))).toBe(1);
+    await expect(world.settled(org("acme").open("t"))).rejects.toMatchObject({ reason: "groupExists", value: "/org/8/16" });
+    await expect(world.settled(host.route("org/acme").propose(Uint8Array.of(1)))).rejects.toMatchObject(MISSING);
+    await expect(world.settled(org.remove("acme"))).rejects.toMatchObject(MISSING);
+    await world.settled(org.remove("plain"));
+    for (const name of plain) expect(await world.settled(counter.at(host.route(name) as never).add())).toBe(1);
   });
 
   test("of objects, and long ones, are accepted while a host is down", async () => {
@@ -188,7 +209,9 @@ describe("names", () => {
   });
 });
 
-describe("a removal", () => {
+describe.each(HOMES)("the removal of an object in a %s", (home) => {
+  beforeEach(() => storeObjectsIn(home));
+
   test("ends the watches, and the next command starts from the initial state", async () => {
     const world = new ObjectHosts("abcde", PLACED);
     const { org } = world.on("a").objects;
@@ -212,7 +235,7 @@ describe("a removal", () => {
     expect(await world.settled(opened)).toBe(1);
   });
 
-  test("keeps a watch of the next object from starting with a late result of the removed one", async () => {
+  test("keeps a watch from showing both a late result of the removed object and the next object", async () => {
     const world = new ObjectHosts("abcd", PLACED);
     for (const ticket of "stuvw") await world.settled(world.on("a").objects.org("acme").open(ticket));
     const voters = (await world.settled(world.on("a").locate("org/acme")))?.voters ?? [];
@@ -231,10 +254,14 @@ describe("a removal", () => {
     for (const note of delayed) routing.received(...note);
     await world.settled(first);
     const [next] = await world.settled(Promise.all([watch.next(), org("acme").open("newer")]));
-    expect([(await first).value, next.value]).toEqual([["new"], ["new", "newer"]]);
+    const seen = { group: [["new"], ["new", "newer"]], shard: [Array.from("stuvw"), undefined] };
+    expect([(await first).value, next.value]).toEqual(seen[home]);
   });
+});
 
+describe("the removal of an object's group", () => {
   test("makes calls wait until it has finished", async () => {
+    storeObjectsIn("group");
     const world = new ObjectHosts("abcde", PLACED);
     await world.settled(world.on("a").objects.org("acme").open("t"));
     const voters = (await world.settled(world.on("a").locate("org/acme")))?.voters ?? [];
@@ -252,7 +279,9 @@ describe("a removal", () => {
   });
 });
 
-describe("a host that lacks a kind", () => {
+describe.each(HOMES)("a host that lacks the kind of an object in a %s", (home) => {
+  beforeEach(() => storeObjectsIn(home));
+
   async function expectUnaffected(world: ObjectHosts, name: string): Promise<void> {
     const host = world.on(name);
     host.readiness();
@@ -277,7 +306,7 @@ describe("a host that lacks a kind", () => {
     lacking.add("c");
     world.restart("c");
     await expectUnaffected(world, "c");
-    await world.settled(world.on("a").objects.user.remove("eve"));
+    await world.settled(world.on("c").removeGroup("user/eve"));
     lacking.clear();
     world.restart("c");
     world.close("b");
@@ -294,16 +323,26 @@ describe("a host that lacks a kind", () => {
   });
 });
 
-test("admin works on a replica, and elsewhere names the hosts that have one", async () => {
-  const world = new ObjectHosts("abcd", PLACED);
-  await world.settled(world.on("a").objects.org("acme").remindLater(3_600_000));
-  const voters = (await world.settled(world.on("a").locate("org/acme")))?.voters ?? [];
-  for (const name of "abcd") {
-    const timers = world.settled(world.on(name).objects.org.admin("acme").timers());
-    if (voters.includes(name)) expect(await timers).toMatchObject([{ command: "remind" }]);
-    else await expect(timers).rejects.toMatchObject({ reason: "noReplica", message: expect.stringContaining(voters.join(", ")) });
-  }
-});
+test.each(HOMES)(
+  "admin of an object in a %s works on any host, but a repair names the hosts that have a replica",
+  async (home) => {
+    storeObjectsIn(home);
+    const world = new ObjectHosts("abcd", PLACED);
+    const adminOn = (name: string) => world.on(name).objects.org.admin("acme");
+    await world.settled(world.on("a").objects.org("acme").remindLater(3_600_000));
+    const voters = (await world.settled(world.on("a").locate("org/acme")))?.voters ?? [];
+    const outsider = Array.from("abcd").find((name) => !voters.includes(name)) as string;
+    for (const name of "abcd") expect(await world.settled(adminOn(name).timers())).toMatchObject([{ id: 1, command: "remind" }]);
+    expect(await world.settled(adminOn(outsider).cancelTimer(1))).toBe(true);
+    expect(await world.settled(adminOn(outsider).timers())).toEqual([]);
+    const repair = (name: string) => adminOn(name).repair((state) => state.tickets.push("repaired"));
+    const elsewhere = { reason: "noReplica", message: expect.stringContaining(voters.join(", ")) };
+    await expect(world.settled(repair(outsider))).rejects.toMatchObject(elsewhere);
+    const outcomes = await world.settled(Promise.allSettled(voters.map(repair)));
+    expect(outcomes.filter(({ status }) => status === "fulfilled")).toEqual([{ status: "fulfilled", value: 1 }]);
+    expect(await world.settled(world.on(outsider).objects.org("acme").tickets())).toEqual(["repaired"]);
+  },
+);
 
 test("handle may be called again only after its result has been closed", async () => {
   const world = new ObjectHosts("a");
@@ -327,6 +366,9 @@ describe("the option", () => {
     [{ objects: { "": org } }, "1 to 64 bytes"],
     [{ objects: { org: () => org() } }, "objects.org"],
     [{ objects: undefined, stateMachine: undefined }, "stateMachine is missing"],
+    [{ shards: 16 }, "a number for some kinds"],
+    [{ shards: { orgs: 16 } }, 'the kind "orgs", but objects does not'],
+    ...[0, 0.5, 3, 2048, "16"].map((org) => [{ shards: { org } }, "a power of two from 1 to 1024"] as [object, string]),
   ])("is checked: %#", (options, words) => {
     expect(() => new ObjectHosts("a", { options: options as never })).toThrow(words);
   });
