@@ -3,7 +3,8 @@
  * acknowledge commands on new, empty objects. A rename looks like one kind dropped and another added:
  *
  * 1. A start is refused if, compared with the previous start, it both drops a kind that has objects and adds another. Either change alone
- *    is accepted, because a deploy adds a kind, and its rollback drops it.
+ *    is accepted, because a deploy adds a kind, and its rollback drops it. A shard counts as objects even if it is empty, because a
+ *    host without the kind cannot open it.
  * 2. A return to the kinds of an earlier start is a rollback, and is accepted.
  * 3. An added kind cannot be the new name of a dropped one if it has an older object. A host that has got a rename past these rules can
  *    therefore undo it.
@@ -16,6 +17,7 @@ import type { RaftError } from "../../api/errors.js";
 import { invalid, shown } from "../../api/given-options.js";
 import { MAX_KIND_HISTORY } from "../../wire/host-notes.js";
 import type { GroupRecord } from "../list/group-record.js";
+import { isShard } from "../list/shards.js";
 
 /** The kinds of a host's accepted starts, latest first, and without repetitions. */
 export type KindHistory = readonly ReadonlySet<string>[];
@@ -43,8 +45,9 @@ export function refusalOf({ dropped, added }: Replacement, objects: Iterable<Sto
   const lost = dropped.filter((kind) => added.some((other) => createdAt(kind) < createdAt(other)));
   const [first] = lost;
   if (first === undefined) return null;
+  const example = oldest.get(first) as StoredObject;
   return invalid(
-    `objects drops ${kindsText(lost)} and adds ${kindsText(added)}, but objects such as ${shown(oldest.get(first)?.name)} still exist. Objects are stored under the name of their kind, so a renamed kind would start empty. If this is a rename, keep ${shown(first)} as the key in objects. To replace a kind, deploy with both kinds, remove the old kind's objects with its methods list and remove, and then drop it`,
+    `objects drops ${kindsText(lost)} and adds ${kindsText(added)}, but ${isShard(example) ? "shards" : "objects"} such as ${shown(example.name)} still exist. Objects are stored under the name of their kind, so a renamed kind would start empty. If this is a rename, keep ${shown(first)} as the key in objects. To replace a kind, deploy with both kinds, remove the old kind's objects and then its shards (removeGroup with force), and then drop it`,
     { option: "objects" },
   );
 }

@@ -1,12 +1,13 @@
 /** Objects during a deploy, one scenario each. test/sim/groups/random-deploys.slow.test.ts combines them at random. */
-import { describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { CommandError, defineMachine, type RaftHost, type StateMachine } from "../../../../src/index.js";
 import type { ObjectKinds } from "../../../../src/runtime/api/object-kinds.js";
 import { type KindHistory, verdictByPeers } from "../../../../src/runtime/host/objects/kind-rules.js";
 import { createTestHosts } from "../../../../src/testing.js";
-import { ObjectHosts, org, user } from "./object-hosts.js";
+import { HOMES, ObjectHosts, org, storeObjectsIn, user } from "./object-hosts.js";
 
-describe("a first command through a canary", () => {
+describe.each(HOMES)("a first command through a canary to an object in a %s", (home) => {
+  beforeEach(() => storeObjectsIn(home));
   const commands = { add: (state: { count: number }) => ++state.count };
   const first = defineMachine({ version: 1, initial: { count: 0 }, commands });
   const second = defineMachine({
@@ -31,7 +32,7 @@ describe("a first command through a canary", () => {
 });
 
 describe("a start with other kinds", () => {
-  const RENAME = /drops the kind "user" and adds the kind "person", .*"user\/ada".* keep "user" as the key/;
+  const RENAME = /drops the kind "user" and adds the kind "person", .*shards such as "\/user\/\d+\/16".* keep "user" as the key/;
   const RENAMED = { code: "invalidArgument", message: expect.stringMatching(RENAME) };
 
   /** The object user/ada exists. `deploy` returns the error of the start, or null. */
@@ -50,7 +51,11 @@ describe("a start with other kinds", () => {
     }
     const objectsOn = (name: string, kind: string) =>
       Reflect.get(world.on(name).objects, kind) as ReturnType<typeof world.on>["objects"]["user"];
-    return { world, deploy, objectsOn };
+    async function removeShards(kind: string): Promise<void> {
+      for (const name of world.groupsOf("a").filter((each) => each.startsWith(`/${kind}/`)))
+        await world.settled(world.on("a").removeGroup(name, { force: true, timeoutMs: 20_000 }));
+    }
+    return { world, deploy, objectsOn, removeShards };
   }
 
   test("is refused if it renames a kind, however often it is repeated, and loses nothing", async () => {
@@ -58,6 +63,14 @@ describe("a start with other kinds", () => {
     for (let count = 0; count < 3; count += 1) expect(deploy("a", { org, person: user })).toMatchObject(RENAMED);
     expect(deploy("a", { org, user })).toBeNull();
     expect(await world.settled(world.on("a").objects.user("ada").inbox())).toEqual(["one"]);
+  });
+
+  test("is refused if the renamed kind has only objects with groups, until those are removed", async () => {
+    storeObjectsIn("group");
+    const { world, deploy } = await start("abc");
+    expect(deploy("c", { org, person: user })?.message).toContain('objects such as "user/ada"');
+    await world.settled(world.on("a").objects.user.remove("ada", { timeoutMs: 20_000 }));
+    expect(deploy("c", { org, person: user })).toBeNull();
   });
 
   test.each(["running", "down"])("is refused on a host without a replica, while the others are %s", async (others) => {
@@ -72,11 +85,11 @@ describe("a start with other kinds", () => {
   });
 
   test("is judged by the creations and removals that the host has missed", async () => {
-    const { world, deploy } = await start("abc");
+    const { world, deploy, removeShards } = await start("abc");
     world.close("c");
-    await world.settled(world.on("a").objects.user.remove("ada", { timeoutMs: 20_000 }));
+    await removeShards("user");
     await world.settled(world.on("a").objects.org("acme").open("t"));
-    expect(deploy("c", { team: org, user })?.message).toContain('"org/acme"');
+    expect(deploy("c", { team: org, user })?.message).toContain('"/org/8/16"');
     expect(deploy("c", { org, person: user })).toBeNull();
   });
 
@@ -93,16 +106,19 @@ describe("a start with other kinds", () => {
     const { world, deploy, objectsOn } = await start("a");
     expect(deploy("a", { team: user, user })).toBeNull();
     await world.settled(objectsOn("a", "team")("red").deliver("one"));
-    expect(deploy("a", { squad: user, user })?.message).toContain('"team/red"');
+    expect(deploy("a", { squad: user, user })?.message).toContain('"/team/');
     expect(deploy("a", { org, user })).toBeNull();
   });
 
   test("succeeds after the remedy in the error", async () => {
-    const { world, deploy } = await start("a");
+    const { world, deploy, removeShards } = await start("a");
     expect(deploy("a", { org, person: user })).toMatchObject(RENAMED);
     expect(deploy("a", { org, user, person: user })).toBeNull();
     await world.settled(world.on("a").objects.user.remove("ada"));
+    await removeShards("user");
     expect(deploy("a", { org, person: user })).toBeNull();
+    await world.pass(3000);
+    expect(world.on("a").status().host.warnings).toEqual([]);
   });
 
   // A host without kinds leaves the file alone, as release 0.14.0 does.
@@ -112,18 +128,18 @@ describe("a start with other kinds", () => {
     else world.at("a").virtualDisk.damage("kinds", (bytes) => void bytes.fill(0xff, 14));
     expect(deploy("a", { org, project: user })).toBeNull();
     await world.settled(world.on("a").objects.org("acme").open("t"));
-    expect(deploy("a", { team: org, project: user })?.message).toContain('"org/acme"');
+    expect(deploy("a", { team: org, project: user })?.message).toContain('"/org/8/16"');
   });
 
   test("is judged by the peers if the record is damaged", async () => {
-    const { world, deploy, objectsOn } = await start("abc");
+    const { world, deploy, objectsOn, removeShards } = await start("abc");
     world.close("c");
     world.at("c").virtualDisk.damage("kinds", (bytes) => void bytes.fill(0xff, 14));
     expect(deploy("c", { org, person: user })).toBeNull();
     await world.pass(3000);
     await expect(world.settled(objectsOn("c", "person")("ada").deliver("two"))).rejects.toThrow(RENAME);
     // The refusal ends with its cause.
-    await world.settled(world.on("a").objects.user.remove("ada", { timeoutMs: 20_000 }));
+    await removeShards("user");
     await world.pass(1000);
     expect(world.at("c").host.census.obstacleToStart("person")).toBeNull();
   });
