@@ -39,6 +39,10 @@ export class ObjectHistory {
     return { start: ++this.#time, end: Number.POSITIVE_INFINITY };
   }
 
+  end(span: Span): Span {
+    return Object.assign(span, { end: ++this.#time });
+  }
+
   beginRemoval(name: string): (outcome: "executed" | "not-executed" | "unknown") => void {
     const { removals, removed } = this.#of(name);
     const span = this.begin();

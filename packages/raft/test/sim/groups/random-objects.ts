@@ -1,11 +1,13 @@
 /**
- * A service with objects on placed hosts, through crashes, partitions, a new and a retiring host, removals, and a deploy that adds the
- * kind `team`. Its clients use the public API, and object-history.ts checks what they see. Each command also sends a message to an inbox.
+ * A service with objects on placed hosts, through crashes, partitions, a new and a retiring host, purges, and a deploy that adds the kind
+ * `team`. Most runs start before the last host has been upgraded, so that objects with groups serve beside those in shards.
+ * object-clients.ts has the objects, and checks what their clients see.
  */
 import assert from "node:assert/strict";
-import { defineMachine, RaftError, type RaftHost, Rejection, type StateMachine } from "../../../src/index.js";
+import { RaftError } from "../../../src/index.js";
 import { BACKGROUND, type Timing } from "../../../src/machine/api/timing.js";
 import { KIND } from "../../../src/runtime/api/object-kinds.js";
+import { redefine } from "../../../src/runtime/controlled-time.js";
 import type { KindPort } from "../../../src/runtime/facade/objects-api.js";
 import { createHostApi } from "../../../src/runtime/facade/raft-host.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
@@ -13,114 +15,119 @@ import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { PlacedHosts } from "../../runtime/host/placement/placed-hosts.js";
 import { HostFaults } from "./host-faults.js";
 import { pick } from "./host-plan.js";
-import { ObjectHistory } from "./object-history.js";
-
-const list = defineMachine({
-  version: 1,
-  initial: [] as string[],
-  events: {} as { appended: string },
-  commands: {
-    append(items, item: string): { first: string; position: number } {
-      this.emit("appended", item);
-      return { position: items.push(item), first: items[0] as string };
-    },
-    /** It rejects the initial state, so it must find an object that exists. */
-    items(items): string[] {
-      if (items.length === 0) throw new Rejection("empty");
-      return items;
-    },
-  },
-  queries: { all: (items) => items },
-});
-const inbox = defineMachine({
-  version: 1,
-  initial: [] as string[],
-  commands: { deliver: (messages, message: string) => void messages.push(message) },
-  queries: { all: (messages) => messages },
-});
-
-type Host = RaftHost<StateMachine, { org: typeof list; team: typeof list; inbox: typeof inbox }>;
-type Kind = "org" | "team";
+import {
+  type Command,
+  type Host,
+  inbox,
+  type Kind,
+  list,
+  nullIfMissing,
+  ObjectClients,
+  REMOVED_NAMES,
+  SECRETS,
+  type Via,
+} from "./object-clients.js";
+import { KEY_MS } from "./object-model.js";
+import { ShardSnapshots } from "./shard-snapshots.js";
 
 export const COUNTED = [
-  "repeated",
   "unknown",
   "redelivered",
-  "concurrentFirst",
   "recreated",
   "moved",
   "lackedKind",
   "listed",
+  "watched",
+  "expired",
+  "destroyedAndRecreated",
+  "keyExpired",
+  "groupedBesideShards",
+  "comparedPackings",
 ] as const;
 
 const STEPS = 200;
 const MAX_GAP_MS = 300;
+const EPOCH = Date.UTC(2030, 0, 1);
 const HOSTS = Array.from("abcde");
 /** These hosts never retire. */
 const STAYING = Array.from("abc");
-const REMOVED_NAMES = ["x", "y"];
-const INBOXES = ["even", "odd"];
+const KINDS = ["org", "team"] as const;
 
 export class RandomObjects {
-  readonly counts = new Map<(typeof COUNTED)[number], number>();
+  readonly reached = new Set<(typeof COUNTED)[number]>();
   readonly timeline: string[] = [];
   readonly #random: SeededRandom;
   readonly #world: PlacedHosts;
   readonly #faults: HostFaults;
-  readonly #history = new ObjectHistory();
+  readonly #clients = new ObjectClients((text) => this.#note(text));
+  readonly #snapshots = new ShardSnapshots();
   readonly #apis = new WeakMap<object, Host>();
   /** The hosts whose next start has the kind `team`. */
-  readonly #deployed: Set<string>;
+  readonly #deployed = new Set<string>();
+  /** The hosts whose next start has the protocol of release 0.14.0. */
+  readonly #notUpgraded: Set<string>;
   readonly #handled = new Set<string>();
   /** The keyed commands, any of which may be repeated at any time. */
-  readonly #keyed: (readonly [kind: Kind, name: string, item: string])[] = [];
+  readonly #keyed: (readonly [Kind, Command])[] = [];
   #items = 0;
   #failure: Error | null = null;
 
-  constructor(seed: number) {
-    const deployed = new Set<string>();
-    this.#deployed = deployed;
-    this.#random = new SeededRandom(seed);
-    const onVirtualTime = (host: string) => withTiming(list, () => timingOf(this.#world.at(host).clock, this.#random));
-    const each = (host: string) => ({
-      objects: { org: onVirtualTime(host), inbox, ...(deployed.has(host) && { team: onVirtualTime(host) }) },
-    });
+  /** `old` is the result of `oldMembers`. */
+  constructor(seed: number, old: Set<string>) {
+    const random = new SeededRandom(seed);
+    this.#random = random;
+    this.#notUpgraded = new Set(seed % 3 === 0 ? [] : [pick(random, STAYING), pick(random, STAYING)]);
+    const onVirtualTime = (host: string) => withTiming(list, () => timingOf(this.#world.at(host).clock, random));
+    const each = (host: string) => {
+      if (this.#notUpgraded.has(host)) old.add(host);
+      else old.delete(host);
+      const hasTeam = this.#deployed.has(host);
+      return {
+        objects: { org: onVirtualTime(host), inbox, ...(hasTeam && { team: onVirtualTime(host) }) },
+        // Few shards give each object neighbors. The hosts disagree on one count.
+        shards: { org: host < "c" ? 2 : 1, inbox: 1, ...(hasTeam && { team: 2 }) },
+      };
+    };
     this.#world = new PlacedHosts("abcd", "e", { seed, each, options: { stateMachine: undefined, snapshotLogEntries: 20 } });
     this.#faults = new HostFaults(this.#world, (_kind, text) => this.#note(text));
   }
 
   /** Throws if a promise is broken. */
   async run(): Promise<void> {
-    for (let step = 0; step < STEPS; step += 1) {
-      this.#step(step / STEPS);
-      if (this.#world.hosts.some(({ host }) => [...host.unstarted].length > 0)) this.#count("lackedKind");
-      await this.#pass(this.#random.below(MAX_GAP_MS));
+    const restoreDate = redefine(Date, "now", { value: () => EPOCH + Math.floor(1000 * this.#world.now), writable: true });
+    try {
+      for (let step = 0; step < STEPS; step += 1) {
+        this.#step(step / STEPS);
+        if (this.#world.hosts.some(({ host }) => [...host.unstarted].length > 0)) this.reached.add("lackedKind");
+        await this.#pass(this.#random.below(MAX_GAP_MS));
+      }
+      await this.#endFaults();
+      await this.#checkFinalState();
+      await this.#checkErasure();
+    } finally {
+      restoreDate();
     }
-    this.#note("the faults end");
-    this.#faults.heal();
-    for (const host of HOSTS) {
-      this.#deployed.add(host);
-      if (this.#hostOn(host)?.objects.team === undefined) this.#faults.kill(host);
-    }
-    this.#faults.startAll();
-    await this.#pass(10_000);
-    await this.#checkFinalState();
   }
 
   /** `progress` runs from 0 to 1. */
   #step(progress: number): void {
-    const [random, faults] = [this.#random, this.#faults];
+    const [random, faults, clients] = [this.#random, this.#faults, this.#clients];
     const host = pick(random, HOSTS);
     const kind = progress > 0.3 && random.chance(400) ? "team" : "org";
-    // New names keep appearing, so that objects are created under every kind of fault.
-    const stable = `s${Math.max(0, Math.floor(progress * 16) - random.below(3))}`;
+    // New names keep appearing, so that objects are created under every kind of fault. The first ones stay in use, because they may have groups.
+    const lasting = `s${random.chance(200) ? random.below(3) : Math.max(0, Math.floor(progress * 16) - random.below(3))}`;
     const removed = pick(random, REMOVED_NAMES);
+    const send = (command: Omit<Command, "item">) => () =>
+      this.#call(host, kind, (via) => clients.send(via, { ...command, item: `i${++this.#items}` }));
     const steps: readonly (readonly [weight: number, step: () => void])[] = [
-      [10, () => this.#appendEverywhere(kind, stable)],
-      [10, () => this.#repeat()],
-      [10, () => this.#append(host, kind, removed, `i${++this.#items}`, false)],
-      [10, () => this.#readEverywhere(kind, pick(random, [stable, removed]))],
-      [3, () => this.#remove(host, kind, removed)],
+      [12, () => this.#appendEverywhere(kind, lasting)],
+      [8, () => this.#repeat()],
+      [8, send({ name: removed })],
+      [3, send({ name: lasting, closes: true })],
+      [10, () => this.#readEverywhere(kind, pick(random, [lasting, lasting, removed]))],
+      [3, () => this.#call(host, kind, (via) => clients.remove(via, removed))],
+      [1, () => this.#call(host, "org", () => (this.#hostOn(host) as Host).purge({ timeoutMs: 5000 }))],
+      [progress > 0.15 && this.#notUpgraded.size > 0 ? 8 : 0, () => this.#upgrade()],
       [progress > 0.3 ? 3 : 0, () => this.#deploy(host)],
       [3, () => this.#changeHosts(progress)],
       [2, () => faults.kill(host)],
@@ -130,7 +137,7 @@ export class RandomObjects {
       [2, () => faults.reset(host, random)],
       [2, () => faults.isolate(host, random)],
       [1, () => faults.split([host, pick(random, HOSTS)], random)],
-      [8, () => faults.startAll()],
+      [10, () => faults.startAll()],
     ];
     pick(
       random,
@@ -141,80 +148,55 @@ export class RandomObjects {
   // ---- Clients ----
 
   #appendEverywhere(kind: Kind, name: string): void {
-    if (!this.#history.names.includes(`${kind}/${name}`)) this.#count("concurrentFirst");
+    const random = this.#random;
     for (const host of HOSTS) {
-      const item = `i${++this.#items}`;
-      this.#keyed.push([kind, name, item]);
-      this.#append(host, kind, name, item, true);
+      const later = { command: pick(random, ["append", "close"] as const), delayMs: pick(random, [0, 20, 1500, 6000]) };
+      const command = {
+        name,
+        item: `i${++this.#items}`,
+        isKeyed: random.chance(700),
+        later: random.chance(250) ? later : null,
+        isLarge: random.chance(20),
+      };
+      if (command.isKeyed) this.#keyed.push([kind, command]);
+      this.#call(host, kind, (via) => this.#clients.send(via, command));
     }
   }
 
   #repeat(): void {
     for (const host of this.#keyed.length === 0 ? [] : HOSTS) {
-      const command = pick(this.#random, this.#random.chance(500) ? this.#keyed : this.#keyed.slice(-5));
-      this.#count("repeated");
-      this.#append(host, ...command, true);
+      const [kind, command] = pick(this.#random, this.#random.chance(500) ? this.#keyed : this.#keyed.slice(-5));
+      this.#call(host, kind, (via) => this.#clients.send(via, command));
     }
-  }
-
-  #append(host: string, kind: Kind, name: string, item: string, isKeyed: boolean): void {
-    const [history, group] = [this.#history, `${kind}/${name}`];
-    this.#call(host, kind, async (objects) => {
-      history.use(group);
-      const span = history.begin();
-      const result = await objects(name, isKeyed ? { key: item } : {})
-        .append(item)
-        .catch(asRaftError);
-      this.#note(`${item} to ${group} on ${host}: ${result instanceof Error ? result.message : JSON.stringify(result)}`);
-      if (!(result instanceof RaftError)) {
-        if (!isKeyed && result.position === 1) this.#count("recreated");
-        return history.appended(group, span, item, result);
-      }
-      assert(result.reason !== "groupNotFound" || result.outcome !== "not-executed", `a command has not created ${group}`);
-      if (result.outcome === "unknown") this.#count("unknown");
-      else if (!isKeyed && result.outcome === "not-executed") history.refused(group, item);
-    });
   }
 
   #readEverywhere(kind: Kind, name: string): void {
-    const history = this.#history;
+    const [random, clients] = [this.#random, this.#clients];
     for (const host of HOSTS) {
-      this.#call(host, kind, async (objects) => {
-        const span = history.begin();
-        const items = await (this.#random.chance(500) ? objects(name).all() : objects(name).items()).catch(nullIfMissing);
-        history.read(`${kind}/${name}`, span, items);
-      });
-      this.#call(host, kind, async (objects) => {
-        const span = history.begin();
-        history.listed(
-          kind,
-          span,
-          (await objects.list()).map((each) => `${kind}/${each}`),
-        );
-        this.#count("listed");
-      });
+      this.#call(host, kind, (via) => clients.read(via, name, pick(random, ["all", "items"] as const)));
+      this.#call(host, kind, (via) => clients.list(via, pick(random, [3, 100])));
+      if (!REMOVED_NAMES.includes(name) && random.chance(300)) this.#call(host, kind, (via) => clients.watch(via, name));
     }
   }
 
-  #remove(host: string, kind: Kind, name: string): void {
-    this.#call(host, kind, async (objects) => {
-      const ended = this.#history.beginRemoval(`${kind}/${name}`);
-      const error = await objects.remove(name).catch(asRaftError);
-      this.#note(`the removal of ${kind}/${name} on ${host}: ${error?.message ?? "done"}`);
-      ended(error?.outcome ?? "executed");
-    });
-  }
-
   /** Skips a host that is down, paused or lacks the kind. A `RaftError` only ends the call. */
-  #call(host: string, kind: Kind, client: (objects: Host["objects"][Kind]) => Promise<void>): void {
+  #call(host: string, kind: Kind, client: (via: Via) => Promise<unknown>): void {
     const objects = this.#hostOn(host)?.objects[kind];
     if (objects === undefined || this.#world.at(host).clock.isPaused) return;
-    client(objects).catch((error: unknown) => {
+    client({ host, kind, objects }).catch((error: unknown) => {
       if (!(error instanceof RaftError)) this.#failure ??= error as Error;
     });
   }
 
   // ---- Hosts ----
+
+  #upgrade(): void {
+    const host = pick(this.#random, [...this.#notUpgraded]);
+    this.#notUpgraded.delete(host);
+    this.#note(`${host} is upgraded`);
+    this.#faults.kill(host);
+    this.#faults.startAll();
+  }
 
   /** Sometimes a host is rolled back. */
   #deploy(host: string): void {
@@ -240,13 +222,13 @@ export class RandomObjects {
     if (!opened || this.#apis.has(inner)) return opened ? this.#apis.get(inner) : undefined;
     const host = createHostApi(inner) as unknown as Host;
     this.#apis.set(inner, host);
-    for (const kind of ["org", "team"] as const)
+    for (const kind of KINDS)
       (host.objects[kind] as Host["objects"][Kind] | undefined)?.handle(
         {
-          appended: (item, { name: sender, key }) => {
-            if (this.#handled.has(key)) this.#count("redelivered");
+          changed: (change, { name: sender, key }) => {
+            if (this.#handled.has(key)) this.reached.add("redelivered");
             this.#handled.add(key);
-            return host.objects.inbox(inboxOf(item), { key }).deliver(`${kind}/${sender} ${item}`);
+            return host.objects.inbox(`${kind}/${sender}`, { key }).deliver(change);
           },
         },
         { onError: () => undefined, retryDelayMs: 100 },
@@ -257,62 +239,102 @@ export class RandomObjects {
   async #pass(ms: number): Promise<void> {
     for (let left = ms; left > 0; left -= 20) {
       await this.#world.pass(20);
-      for (const name of HOSTS) this.#hostOn(name);
+      for (const name of HOSTS) if (this.#hostOn(name) !== undefined) this.#snapshots.check(this.#world.at(name).host);
       if (this.#failure !== null) throw this.#failure;
     }
   }
 
-  /** Every command of an object that was never removed has sent one message. A removal can drop messages, but not repeat them. */
-  async #checkFinalState(): Promise<void> {
-    const [world, history] = [this.#world, this.#history];
-    const { objects } = this.#hostOn("a") as Host;
-    const expected: string[] = [];
-    for (const group of history.names) {
-      const [kind, name] = group.split("/") as [Kind, string];
-      const span = history.begin();
-      const items = await world.settled(objects[kind](name, { timeoutMs: 20_000 }).all().catch(nullIfMissing));
-      history.read(group, span, items);
-      if (!REMOVED_NAMES.includes(name)) expected.push(...(items ?? []).map((item) => `${group} ${item}`));
+  // ---- The end ----
+
+  async #endFaults(): Promise<void> {
+    this.#note("the faults end");
+    this.#faults.heal();
+    while (this.#notUpgraded.size > 0) this.#upgrade();
+    for (const host of HOSTS) {
+      this.#deployed.add(host);
+      if (this.#hostOn(host)?.objects.team === undefined) this.#faults.kill(host);
     }
-    for (let waitedMs = 0; ; waitedMs += 2000) {
-      const all = await world.settled(Promise.all(INBOXES.map((name) => objects.inbox(name).all().catch(nullIfMissing))));
-      const messages = all.flatMap((each) => each ?? []);
-      assert.equal(new Set(messages).size, messages.length, "a message was applied twice");
-      const lasting = messages.filter((message) => message.includes("/s"));
-      if (lasting.length >= expected.length || waitedMs >= 60_000) {
-        assert.deepEqual(lasting.sort(), expected.sort(), "the messages differ from the commands");
-        break;
-      }
-      await this.#pass(2000);
-    }
-    if (world.cores("e").length > 0) this.#count("moved");
+    this.#faults.startAll();
+    // Every pause and every call has ended by then.
+    await this.#pass(16_000);
+    await this.#drain();
   }
 
-  #count(what: (typeof COUNTED)[number]): void {
-    this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
+  /** Waits until all timers have fired, and all events have been handled. */
+  async #drain(): Promise<void> {
+    const world = this.#world;
+    const isBusy = ({ name }: { readonly name: string }): boolean => {
+      const status = world.leaderOf(name)?.executor?.status();
+      return status === undefined || status.timers + status.events > 0;
+    };
+    for (const end = world.now + 90; ; await this.#pass(500)) {
+      const busy = this.#finalHost.status().groups.find(isBusy);
+      if (busy === undefined) return;
+      assert(world.now < end, `${busy.name} has no leader, or keeps its timers or events`);
+    }
+  }
+
+  get #finalHost(): Host {
+    return this.#hostOn("a") as Host;
+  }
+
+  /** A removal can drop messages, but not repeat them. */
+  async #checkFinalState(): Promise<void> {
+    const [world, clients, host] = [this.#world, this.#clients, this.#finalHost];
+    const via = (kind: Kind): Via => ({ host: "a", kind, objects: host.objects[kind] });
+    for (const kind of KINDS) await world.settled(clients.list(via(kind), 5));
+    for (const full of [...clients.history.names, ...clients.models.keys()]) {
+      const [kind, name] = full.split("/") as [Kind, string];
+      const items = await world.settled(clients.read(via(kind), name, "all"));
+      const journal = (await world.settled(host.objects.inbox(full).all().catch(nullIfMissing))) ?? [];
+      const [model, isGrouped] = [clients.models.get(full), host.group(full) !== null];
+      if (model === undefined)
+        assert.equal(new Set(journal.map(({ item }) => item)).size, journal.length, `a message of ${full} was applied twice`);
+      model?.verify(journal, items, isGrouped);
+      for (const what of model?.reached ?? []) this.reached.add(what);
+      for (const watch of this.#runningWatches())
+        if (watch.via.kind === kind && watch.name === name)
+          assert.deepEqual(watch.results.at(-1), items, `a watch of ${full} on ${watch.via.host} is behind`);
+      if (isGrouped && host.status().groups.some((group) => group.name.startsWith(`/${kind}/`)))
+        this.reached.add("groupedBesideShards");
+    }
+    for (const what of clients.reached) this.reached.add(what);
+    if (world.cores("e").length > 0) this.reached.add("moved");
+    if (this.#snapshots.hasComparedPackings) this.reached.add("comparedPackings");
+  }
+
+  /** The watches of a process that was killed never end. */
+  #runningWatches() {
+    return [...this.#clients.watches].filter(({ via }) => this.#hostOn(via.host)?.objects[via.kind] === via.objects);
+  }
+
+  /** Once the objects are destroyed or removed, and their keys have expired, a purge leaves nothing of them. */
+  async #checkErasure(): Promise<void> {
+    const [world, { history, models }, host] = [this.#world, this.#clients, this.#finalHost];
+    const erase = (full: string): Promise<unknown> => {
+      const [kind, name] = full.split("/") as [Kind, string];
+      return models.has(full) ? host.objects[kind](name).close("last") : host.objects[kind].remove(name).catch(nullIfMissing);
+    };
+    await world.settled(Promise.all([...history.names, ...models.keys()].map(erase)));
+    await this.#drain();
+    await this.#pass(1.4 * KEY_MS);
+    assert.deepEqual(
+      this.#runningWatches().map(({ name }) => name),
+      [],
+      "watches have outlived their objects",
+    );
+    const { members, outOfReach } = await world.settled(host.purge());
+    const unexpected = outOfReach.filter(({ kind, message }) => kind !== "session" || !message.includes("inbox/"));
+    assert.deepEqual(unexpected, [], "the purge has not reached everything");
+    for (const member of members)
+      for (const [path, bytes] of world.at(member).virtualDisk.files)
+        for (const secret of Object.values(SECRETS))
+          assert(!Buffer.from(bytes).includes(secret), `the purge has left a ${secret} in ${member}/${path}`);
   }
 
   #note(text: string): void {
     this.timeline.push(`${this.#world.now.toFixed(2)} s: ${text}`);
   }
-}
-
-function inboxOf(item: string): string {
-  return INBOXES[Number(item.slice(1)) % INBOXES.length] as string;
-}
-
-function asRaftError(error: unknown): RaftError {
-  if (error instanceof RaftError) return error;
-  throw error;
-}
-
-function nullIfMissing(error: unknown): null {
-  if (
-    error instanceof Rejection ||
-    (asRaftError(error).reason === "groupNotFound" && asRaftError(error).outcome === "not-executed")
-  )
-    return null;
-  throw error;
 }
 
 /** The same kind, but its event handlers wait on the given clock instead of the real one. */
