@@ -152,7 +152,16 @@ groups:
           severity: warning
         annotations:
           summary: Cluster {{ $labels.job }} has an event that has waited for {{ $value | humanizeDuration }}.
-          description: An event handler is failing, missing or too slow. See the leader's log.
+          description: An event handler is failing, missing or too slow. See the leader's log, or on hosts, run `quorate group list --stuck`.
+
+      - alert: QuorateRaftObjectsNearLimit
+        expr: sum without (kind) (quorate_raft_host_object_bytes) / quorate_raft_host_object_limit_bytes >= 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The objects on host {{ $labels.member }} take {{ $value | humanizePercentage }} of its limit.
+          description: At the limit, new objects are refused. Remove objects, or add hosts or memory. See docs/guides/objects.md.
 
       - alert: QuorateRaftDiverged
         expr: max by (job, group) (quorate_raft_diverged) == 1

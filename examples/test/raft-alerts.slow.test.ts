@@ -82,6 +82,15 @@ test.skipIf(missing).each<Case>([
     [...a({ [`host_${AGE}`]: "0x60" }), ...member("b", { ...HEALTHY, [`host_${AGE}`]: "0+60x60" })],
     { "1m": [], "4m": ["EventsStuck"] },
   ],
+  [
+    "a host's kinds together approach its limit",
+    [
+      ...a({ host_object_limit_bytes: "100x60" }),
+      ...member("a", { host_object_bytes: "40x60" }, ',kind="cart"'),
+      ...member("a", { host_object_bytes: "39x19 40x40" }, ',kind="order"'),
+    ],
+    { "24m": [], "27m": ["ObjectsNearLimit"] },
+  ],
   ["a directory was copied", member("a", { replica_alarms: "1x60" }, ',type="copiedDirectory"'), { "2m": ["ReplicaConflict"] }],
   ["the states differ", a({ diverged: "1x60" }), { "1m": ["Diverged"] }],
 ])("the right alerts fire if %s", (_, series, expected) => {

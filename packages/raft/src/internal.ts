@@ -21,6 +21,8 @@ export {
   type ListedGroup,
   type MembershipMethod,
   type NodeMethods,
+  type ShownGroup,
+  type ShownStuck,
   type SocketMethods,
 } from "./platform/control/protocol.js";
 export { ControlCall, callNode } from "./platform/control/service.js";
@@ -96,7 +98,6 @@ export { hazardsOf, reclaimSpace } from "./runtime/facade/node-api.js";
 export { IF_QUORUM_LOST, notExecuted } from "./runtime/group/outcomes.js";
 export { decodeSessionEntry } from "./runtime/group/session-table/request.js";
 export { type BackupHead, BackupReader } from "./runtime/group/snapshots/backup-file.js";
-export type { Inspection } from "./runtime/host/routing/inspection.js";
 export { worstOf } from "./runtime/log/finding.js";
 export { incarnationText } from "./runtime/member-id.js";
 export type { ServerStatus } from "./runtime/offline/in-place-decisions.js";

@@ -124,7 +124,7 @@ const actions: Actions = {
   },
   group: async (settings) => {
     const { groupCommand } = await import("./group/run.js");
-    return await groupCommand(settings, printLine);
+    return await Promise.race([groupCommand(settings, (text) => output.write(text)), readerGone.then(() => 0 as const)]);
   },
   member: async (settings) => {
     const { memberCommand } = await import("./member/member.js");

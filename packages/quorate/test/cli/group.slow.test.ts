@@ -1,7 +1,7 @@
 /** `quorate group list` and `quorate group show` on running hosts. */
 import { join } from "node:path";
 import { defineMachine, openRaftHost, openRaftNode } from "@quorate/raft";
-import type { Inspection, ListedGroup } from "@quorate/raft/internal";
+import type { ListedGroup, ShownGroup } from "@quorate/raft/internal";
 import { freePorts, GENEROUS_MS, Processes, present } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { quorate } from "../embedded/commands.js";
@@ -31,7 +31,7 @@ const bytes = () => ({
   restore() {},
 });
 
-type Output = Inspection & { readonly groups: readonly ListedGroup[] };
+type Output = ShownGroup & { readonly groups: readonly ListedGroup[] };
 
 async function setUp(...names: string[]) {
   const cwd = processes.folder();
@@ -56,9 +56,12 @@ test("groups are listed and shown through any host, within a limit, and as harml
   await Promise.all(Array.from({ length: 25 }, (_, index) => open("big", String(index).repeat(10_000))));
 
   const listed = await run(`group list --data b ${PATIENT}`);
-  expect(listed).toMatch(/^0 GROUP +KIND +VOTERS\norg\/acme +org +[ab]\norg\/big .*\norg\/x\\u001b.*\nplain +- +[ab]\s*$/);
-  const { groups } = await json("group list --data a");
-  expect(groups[2]).toMatchObject({ name: `org/${ODD}`, kind: "org", removing: false });
+  expect(listed).toMatch(
+    /^0 GROUP +KIND +VOTERS\n(\/org\/\d+\/16 +org +[ab]\n)+org\/acme +org +[ab]\norg\/big .*\norg\/x\\u001b.*\nplain +- +[ab]\s*$/,
+  );
+  const { groups } = await json("group list org/ --data a");
+  expect(groups).toMatchObject([{}, {}, { name: `org/${ODD}`, kind: "org", removing: false, shard: expect.any(String) }]);
+  expect(await run(`group list nothing --data a ${PATIENT}`)).toBe("0 no name starts with this prefix");
 
   const [onA, onB] = [await json("group show org/acme --data a"), await json("group show org/acme --data b")];
   expect(onA).toEqual(onB);
@@ -71,7 +74,7 @@ test("groups are listed and shown through any host, within a limit, and as harml
   });
   const shown = await run(`group show org/acme --data a ${PATIENT}`);
   expect(shown).toMatch(
-    /^0 object: org\/acme\nvoters: [ab] \(leader\).*owners: Map\(1\).*pending timers: 1\n.*escalate.*opened/s,
+    /^0 object: org\/acme\nshard: \/org\/\d+\/16\nvoters: [ab] \(leader\).*owners: Map\(1\).*pending timers: 1\n.*escalate.*opened/s,
   );
   expect((listed + shown).replaceAll("\n", "")).not.toMatch(/[\p{Cc}\p{Bidi_Control}]/u);
 
@@ -80,8 +83,70 @@ test("groups are listed and shown through any host, within a limit, and as harml
   expect(JSON.stringify(machine).length).toBeLessThan(110 * 1024);
   expect(await run(`group show plain --data b ${PATIENT}`)).toMatch(/^0 group: plain\n.*not from defineMachine/s);
   expect(await run(`group show acme --data b ${PATIENT}`)).toMatch(/^1 .*there is no group "acme".*KIND\/NAME/);
+  expect(await run(`group show ${onA.shard} --data b ${PATIENT}`)).toMatch(/^0 shard: \/org.*\nobjects: \d in /s);
+  expect(await run(`group show org/nobody --data b ${PATIENT}`)).toMatch(/^1 .*there is no group "org\/nobody"/);
   await hosts[1]?.close();
   expect(await run("group list --data a --timeout-ms 300")).toMatch(/^1 .*elapsed before the read could be served/);
+}, 120_000);
+
+test("a blocked object is found and explained through any host, until it is released", async () => {
+  const { run, json, optionsOf } = await setUp("a", "b");
+  const tally = defineMachine({
+    version: 1,
+    initial: { sum: 0 },
+    commands: {
+      add: (state, amount: number) => (state.sum += amount),
+      arm(): void {
+        this.after(0, "fail");
+      },
+      fail(): void {
+        throw new Error(`a bug ${ODD}`);
+      },
+    },
+  });
+  const options = { objects: { org, tally }, shards: { org: 2 }, placement: { replicas: 1 } };
+  const hosts = await Promise.all(["a", "b"].map((id) => openRaftHost({ ...optionsOf(id), ...options })));
+  onTestFinished(async () => {
+    await Promise.all(hosts.map((host) => host.close()));
+  });
+  const patient = { timeoutMs: GENEROUS_MS };
+  for (const { objects } of hosts)
+    objects.org.handle(
+      {
+        async opened(title, { key, attempt }) {
+          await objects.tally("all", { ...patient, key: `${"k".repeat(900)}${key}` }).add(attempt);
+          if (title === "twice") throw new Error("the response was lost");
+        },
+      },
+      { retryDelayMs: 20 },
+    );
+  const a = present(hosts[0], "the first host");
+  expect(await run(`group list --stuck --data a ${PATIENT}`)).toBe("0 no failing event or timer was found");
+  await a.objects.org("fine", patient).open("once");
+  await a.objects.org("acme", patient).open("twice");
+  await a.objects.tally(ODD, patient).arm();
+
+  const applied = expect.stringContaining("has already applied this message");
+  const event = { name: "org/acme", what: "event", id: 1, handler: "opened", error: applied };
+  const timer = { name: `tally/${ODD}`, what: "timer", handler: "fail", error: expect.stringContaining(ODD) };
+  await expect
+    .poll(() => json("group list --stuck --data a"), { timeout: GENEROUS_MS })
+    .toMatchObject({ stuck: [event, timer], truncated: false, unanswered: [] });
+  const listed = await run(`group list --stuck --data b ${PATIENT}`);
+  expect(listed).toMatch(
+    /^0 GROUP +BLOCKED BY .*\norg\/acme +event opened +1 .*\ntally\/x\\u001b.* timer fail .*a bug x\\u001b.*$/,
+  );
+  const shown = await run(`group show org/acme --data b ${PATIENT}`);
+  expect(shown).toMatch(/\nevent 1 \(opened\) has failed \d+ times on this leader\nlast error: .*already applied/);
+  expect(await json("group show org/fine --data a")).toMatchObject({ stuck: [] });
+
+  const status = await run(`status --data a ${PATIENT}`);
+  expect(status).toMatch(/\nKIND +GROUPS .*\norg +[12] .*\ntally +[12] .*\nthe objects on this host take 0% of its limit/);
+  expect((listed + shown + status).replaceAll("\n", "")).not.toMatch(/[\p{Cc}\p{Bidi_Control}]/u);
+  expect(await run(`status --group org/acme --data a ${PATIENT}`)).toMatch(/is not a group: .*--group \/org\/[01]\/2/);
+
+  expect(await a.objects.org.admin("acme", patient).dropEvent(1)).toBe(true);
+  expect(await json("group list org/ --stuck --data b")).toMatchObject({ stuck: [] });
 }, 120_000);
 
 test("the commands need a host", async () => {

@@ -4,7 +4,7 @@ import { type Description, printable, roleWord } from "@quorate/raft/internal";
 import { viewOf } from "../../server/http/members/changes.js";
 import { obstaclesIn, renderMembers } from "../member/view.js";
 import { groupNames, namesByProblem } from "../output/group-problems.js";
-import { alignColumns, printableJson } from "../output/table.js";
+import { alignColumns, grouped, printableJson } from "../output/table.js";
 import { renderPlacement, stuckGroupLines } from "./placement-view.js";
 
 export interface NodeReport extends Description, NodeReadiness {
@@ -14,7 +14,9 @@ export interface NodeReport extends Description, NodeReadiness {
 }
 
 const HEADINGS = ["ENDPOINT", "NAME", "MEMBER ID", "ROLE", "LEADER", "TERM", "INDEX", "APPLIED", "READY"];
-const RIGHT_ALIGNED = new Set(["TERM", "INDEX", "APPLIED"]);
+const KIND_HEADINGS = ["KIND", "GROUPS", "REPLICAS", "LEADING", "LEADERLESS", "OBJECTS", "BYTES", "VERSION", "TO MIGRATE"];
+const RIGHT_ALIGNED = new Set(["TERM", "INDEX", "APPLIED", ...KIND_HEADINGS.slice(1)]);
+/** For the groups without a kind, and for the problems of groups. The JSON has all of them. */
 const MAX_VISIBLE_ROWS = 20;
 
 export function renderNodeStatus(report: NodeReport, directory?: string): string[] {
@@ -40,8 +42,6 @@ export function renderNodeStatus(report: NodeReport, directory?: string): string
     ...groupProblems(groups ?? [], status.warnings),
     ...stuckGroupLines(placement?.stuckGroups ?? [], directory),
   ];
-  // A pager shows only the top of a long table, and a terminal only the bottom.
-  const isLong = (groups?.length ?? 0) > MAX_VISIBLE_ROWS && problems.length > 0;
   return [
     ...table(HEADINGS, [[...cells.map(String), ready ? "yes" : "no"]]),
     ...problems,
@@ -49,8 +49,7 @@ export function renderNodeStatus(report: NodeReport, directory?: string): string
     "",
     ...renderMembers(viewOf(status, peerTls)),
     ...(placement === undefined ? [] : ["", ...renderPlacement(placement)]),
-    ...(groups === undefined ? [] : ["", ...groupTable(groups)]),
-    ...(isLong ? ["", ...problems] : []),
+    ...(groups === undefined ? [] : groupSections(groups, report)),
   ].map(printable);
 }
 
@@ -78,6 +77,8 @@ export function nodeStatusJson(report: NodeReport): string {
     members: viewOf(status, peerTls).members,
     machine: status.machine,
     groups,
+    kinds: report.kinds,
+    objectLimitBytes: report.objectLimitBytes,
     placement,
   };
   return printableJson({ endpoints: [facts] });
@@ -114,8 +115,50 @@ function machineLine({
 
 type Groups = NonNullable<Description["groups"]>;
 
+/** A row for each kind. The other groups get a row each, unless they are many. */
+function groupSections(groups: Groups, { kinds = [], objectLimitBytes }: NodeReport): string[] {
+  if (groups.length === 0) return ["", "this host has no groups"];
+  const byKind = Map.groupBy(groups, ({ kind }) => kind);
+  const plain = byKind.get(undefined) ?? [];
+  const isShort = plain.length <= MAX_VISIBLE_ROWS;
+  const names = new Set([...kinds.map(({ kind }) => kind), ...byKind.keys().filter((kind) => kind !== undefined)]);
+  const rows = [...names].sort().map((kind) => {
+    const own = byKind.get(kind) ?? [];
+    const usage = kinds.find((each) => each.kind === kind);
+    if (usage === undefined) return [kind, ...countsOf(own), "-", "-", "-", "-"];
+    // Release 0.14.0 gave each object a group of its own.
+    const objects = usage.objects + own.filter(({ name, state }) => !name.startsWith("/") && state !== "joining").length;
+    return [
+      kind,
+      ...countsOf(own),
+      grouped(objects),
+      grouped(usage.bytes),
+      String(usage.stateVersion ?? "-"),
+      grouped(usage.unmigrated),
+    ];
+  });
+  if (!isShort) rows.push(["(none)", ...countsOf(plain), "-", "-", "-", "-"]);
+  const bytes = kinds.reduce((sum, each) => sum + each.bytes, 0);
+  return [
+    ...(rows.length === 0 ? [] : ["", ...table(KIND_HEADINGS, rows)]),
+    ...(kinds.length === 0 || objectLimitBytes === undefined
+      ? []
+      : [
+          `the objects on this host take ${Math.floor((100 * bytes) / objectLimitBytes)}% of its limit of ${grouped(objectLimitBytes)} bytes`,
+        ]),
+    ...(isShort && plain.length > 0 ? ["", ...groupTable(plain)] : []),
+  ];
+}
+
+/** How many groups there are, and how many of them this host has a replica of, leads, and knows no leader of. */
+function countsOf(groups: Groups): string[] {
+  const replicas = groups.filter(({ state }) => state !== "joining");
+  const leading = replicas.filter(({ state, role }) => state === "running" && role === "leader");
+  const leaderless = replicas.filter(({ state, leader }) => state !== "running" || leader === null);
+  return [groups, replicas, leading, leaderless].map(({ length }) => grouped(length));
+}
+
 function groupTable(groups: Groups): string[] {
-  if (groups.length === 0) return ["this host has no groups"];
   const rows = groups.map((group) => [
     group.name,
     group.state === "joining" ? "not a member" : roleOf(group),
@@ -131,9 +174,11 @@ function groupProblems(groups: Groups, hostWarnings: readonly string[]): string[
       .filter((each) => !hostWarnings.includes(each))
       .map((problem) => ({ name, problem })),
   );
-  return [...namesByProblem(problems)].map(
+  const lines = [...namesByProblem(problems)].map(
     ([problem, names]) => `${groupNames(names, 5)} ${names.length === 1 ? "says" : "say"}: ${problem}`,
   );
+  const more = lines.splice(MAX_VISIBLE_ROWS).length;
+  return more === 0 ? lines : [...lines, `and ${grouped(more)} more: see quorate status --json`];
 }
 
 function table(headings: readonly string[], rows: readonly (readonly string[])[]): string[] {

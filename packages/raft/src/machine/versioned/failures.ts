@@ -1,5 +1,5 @@
 /** The latest failures of event handlers and timers on this member, so that an operator can find out why an object is blocked. */
-import type { Stuck } from "../../runtime/api/executor.js";
+import { MAX_STUCK_ERROR_LENGTH, type Stuck } from "../../runtime/api/executor.js";
 import { shortened } from "../values/errors.js";
 import type { Applied, CellName } from "./applied.js";
 import type { Item } from "./backlog.js";
@@ -11,7 +11,6 @@ import type { BacklogName } from "./steps.js";
 export const OVERDUE_EVENT_MS = 60_000;
 /** For timers, and for events. Beyond it, the cells that have not failed for the longest time are forgotten. */
 const MAX_CELLS = 10_000;
-const MAX_ERROR_LENGTH = 500;
 const NOT_ATTEMPTED = "no handler has failed: call handle on every member, and check whether a handler hangs";
 
 interface Failure {
@@ -37,7 +36,11 @@ export class Failures {
     if (known !== undefined && known.id < id && this.#applied.cellOf(object)?.[backlog].items.has(known.id) === true) return;
     failures.delete(object);
     if (failures.size === MAX_CELLS) for (const oldest of [...failures.keys().take(MAX_CELLS / 10)]) failures.delete(oldest);
-    failures.set(object, { id, attempts: known?.id === id ? known.attempts + 1 : 1, error: shortened(error, MAX_ERROR_LENGTH) });
+    failures.set(object, {
+      id,
+      attempts: known?.id === id ? known.attempts + 1 : 1,
+      error: shortened(error, MAX_STUCK_ERROR_LENGTH),
+    });
   }
 
   /** The item has completed. The successor of an object reuses its IDs, and must not inherit the failure. */

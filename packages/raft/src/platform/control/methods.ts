@@ -2,7 +2,7 @@
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
 import { StructuredError } from "../../runtime/api/structured-error.js";
-import { listGroups, showGroup } from "./groups.js";
+import { listGroups, listObjects, listStuck, showGroup } from "./groups.js";
 import type { ControlRequest, Description, GroupsFailed, NodeMethods, SocketMethods } from "./protocol.js";
 import { type ControlCall, callNode, type Handlers } from "./service.js";
 import type { Target } from "./targets.js";
@@ -24,6 +24,10 @@ const HANDLERS: Handlers<Omit<SocketMethods, keyof NodeMethods>, Member> = {
   readiness: (member, { args }) => member.readiness(Number(args?.[0])),
   listGroups: (member, { options }, { signal }) =>
     listGroups(hostOf(member, NO_GROUPS).inner, optionsOf("list", { ...options, signal })),
+  listObjects: (member, { args, options }, { signal }) =>
+    listObjects(hostOf(member, NO_GROUPS), String(args?.[0]), { ...options, signal }),
+  listStuck: (member, { options }, { signal }) =>
+    listStuck(hostOf(member, NO_GROUPS).inner, optionsOf("list", { ...options, signal })),
   showGroup: (member, { args, options }, { signal }) =>
     showGroup(hostOf(member, NO_GROUPS).inner, String(args?.[0]), optionsOf("list", { ...options, signal })),
   retire: (member, { args, options }, call) =>

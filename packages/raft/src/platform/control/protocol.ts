@@ -15,6 +15,7 @@ import type { RaftHostStatus } from "../../runtime/facade/raft-host.js";
 import type { ClusterRestore } from "../../runtime/host/backups/backup-calls.js";
 import type { ClusterBackup } from "../../runtime/host/backups/cluster-backup.js";
 import type { GroupFailure } from "../../runtime/host/backups/manifest.js";
+import type { StuckItem, StuckSurvey } from "../../runtime/host/health/stuck-surveys.js";
 import type { PlacementStatus } from "../../runtime/host/placement/status.js";
 import type { Inspection } from "../../runtime/host/routing/inspection.js";
 
@@ -40,8 +41,12 @@ export interface SocketMethods extends NodeMethods {
   describe: Description;
   /** Takes a timeout. */
   readiness: NodeReadiness;
+  /** Includes the shards, but not their objects. */
   listGroups: readonly ListedGroup[];
-  showGroup: Inspection;
+  /** Takes a kind, and the options of its `list`. */
+  listObjects: ObjectPage;
+  listStuck: StuckSurvey<ShownStuck>;
+  showGroup: ShownGroup;
   retire: unknown;
   cancelRetirement: unknown;
   rebuildReplica: unknown;
@@ -87,22 +92,43 @@ export interface Description {
   readonly alarms?: readonly string[];
   /** Only for a host. */
   readonly groups?: readonly (RaftHostStatus["groups"][number] & {
+    /** Only for a shard, and for an object with a group of its own. */
+    readonly kind?: string | undefined;
     readonly leader: string | null;
     readonly voters: readonly string[];
     readonly learners?: readonly string[];
     readonly warnings: readonly string[];
   })[];
+  /** Only for a host. */
+  readonly kinds?: RaftHostStatus["kinds"];
+  /** The bytes of objects at which a host is full. */
+  readonly objectLimitBytes?: number | undefined;
   /** Only for a host with placement. */
   readonly placement?: PlacementStatus | undefined;
 }
 
 export interface ListedGroup {
   readonly name: string;
-  /** Null unless the group is an object. */
+  /** Null unless the group is an object or a shard. */
   readonly kind: string | null;
   /** Null if they were not found in time, or the group is being removed. */
   readonly voters: readonly string[] | null;
   readonly removing: boolean;
+}
+
+export interface ObjectPage {
+  /** The objects that are in shards, by their full names. */
+  readonly objects: readonly { readonly name: string; readonly shard: string }[];
+  /** The option `after` for the next page, or null if this is the last. */
+  readonly next: string | null;
+}
+
+/** The time is in ISO 8601. */
+export type ShownStuck = Omit<StuckItem, "since"> & { readonly since: string };
+
+export interface ShownGroup extends Inspection {
+  /** Null if the leader has not reported. Release 0.14.0 omits it. */
+  readonly stuck?: readonly ShownStuck[] | null;
 }
 
 export interface ErrorData extends ErrorSubject {

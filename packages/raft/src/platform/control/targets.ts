@@ -13,7 +13,7 @@ import type { Description } from "./protocol.js";
 import type { ControlledNode } from "./service.js";
 import { inSlices } from "./slices.js";
 
-type Details = Pick<Description, "alarms" | "groups" | "placement">;
+type Details = Pick<Description, "alarms" | "groups" | "kinds" | "objectLimitBytes" | "placement">;
 type GroupDescription = NonNullable<Description["groups"]>[number];
 
 const NO_HOSTS =
@@ -46,14 +46,21 @@ export function replicaTarget(node: RaftNode | null, { ready, reason, alarms }: 
 export function hostTarget(host: RaftHost, root: RaftNode, inner: GroupHost<StateMachine>, group?: string): Target {
   if (group !== undefined) {
     const node = host.group(group);
-    if (node === null) throw invalid(`this host has no group ${shown(group)}: run quorate group list`);
-    return nodeTarget(node);
+    if (node !== null) return nodeTarget(node);
+    const home = inner.knownHome({ name: group });
+    throw invalid(
+      home === null
+        ? `this host has no group ${shown(group)}: run quorate group list`
+        : `${shown(group)} is not a group: to see the object, run quorate group show, and for its shard, pass --group ${home.name}`,
+    );
   }
   const backup = (): never => {
     throw invalid("this is a host with many groups: add --group, or upgrade the quorate command to back up all of them");
   };
   const details = async (locateMs: number): Promise<Details> => ({
     groups: await describeGroups(host, inner, locateMs),
+    kinds: inner.objectMemory.usage(),
+    objectLimitBytes: Number.isFinite(inner.objectMemory.limit) ? inner.objectMemory.limit : undefined,
     placement: inner.placer.status() ?? undefined,
   });
   const readiness = async (timeoutMs: number): Promise<NodeReadiness> => {
@@ -70,12 +77,13 @@ async function describeGroups(host: RaftHost, inner: GroupHost<StateMachine>, lo
     ? await new Promise<(record: GroupRecord) => GroupLocation | null>((done) => inner.locator.locateAll(locateMs, done))
     : () => null;
   return inSlices(inner.root.clock, groups, (group) => {
-    if (group.state !== "joining") return describeReplica(host, group);
-    // What a former member remembers of a group is out of date, so it is never shown.
     const list = listOf(inner.root);
     const record = list === "notStarted" ? null : list.find(group.name);
+    const kind = record?.kind;
+    if (group.state !== "joining") return { ...describeReplica(host, group), kind };
+    // What a former member remembers of a group is out of date, so it is never shown.
     const voters = record === null ? undefined : locationOf(record)?.voters;
-    return { ...group, leader: null, voters: voters ?? [], warnings: voters?.length === 0 ? [NO_HOSTS] : [] };
+    return { ...group, kind, leader: null, voters: voters ?? [], warnings: voters?.length === 0 ? [NO_HOSTS] : [] };
   });
 }
 

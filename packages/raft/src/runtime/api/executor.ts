@@ -55,6 +55,9 @@ export interface MachineStatus {
   readonly objects?: { readonly count: number; readonly bytes: number; readonly unmigrated: number };
 }
 
+/** A longer `Stuck.error` is abbreviated. */
+export const MAX_STUCK_ERROR_LENGTH = 500;
+
 /** An event or a due timer that has not completed. Only a leader knows of the attempts. */
 export interface Stuck {
   /** The object's name, without its kind. Null for any other group. */

@@ -183,7 +183,7 @@ export async function removeByName(
       parseShardName(name) !== null &&
       (await reading(host, name, options, (groups) => ({ kind: groups.find(name)?.kind }))).kind !== undefined
     )
-      throw invalid(`${shown(name)} is a shard, and removing it deletes all its objects: to do that, pass force (--force)`);
+      throw invalid(`${shown(name)} is a shard, and removing it deletes all its objects: to do that, pass force`);
     return void (await promised<Removed>(host.root, signal, (settle) => host.remove(name, { timeoutMs, force }, settle)));
   }
   await removeFromShard(host, found.object, options).catch((error: unknown) => {

@@ -22,6 +22,7 @@ import type { HoldWeakly } from "../host/lifecycle/foreign-nodes.js";
 import type { HostedGroup } from "../host/lifecycle/local-groups.js";
 import { GroupList } from "../host/list/group-list.js";
 import type { GroupLocation } from "../host/locating/location.js";
+import { objectMetricsOf } from "../host/objects/metrics.js";
 import { MAX_GROUPS } from "../host/placement/capacity.js";
 import { placementMetricsOf } from "../host/placement/metrics.js";
 import { type PlacementOptions, readPlacement } from "../host/placement/options.js";
@@ -116,7 +117,7 @@ export interface LocateOptions extends Omit<CreateGroupOptions, "members"> {
 export interface RaftHostStatus {
   /** The status of this host's node in group 0, which holds the registry of groups. */
   readonly host: NodeStatus;
-  /** Sorted by name. */
+  /** Sorted by name. It includes the shards, but not their objects. */
   readonly groups: readonly {
     readonly name: string;
     readonly state: NodeStatus["state"];
@@ -125,6 +126,18 @@ export interface RaftHostStatus {
     readonly quiescent: boolean;
     /** Why the group could not be started on this host, or has failed. Null otherwise. */
     readonly failure: string | null;
+  }[];
+  /**
+   * For each kind in `objects`, sorted by name: the shards that run on this host, their objects, the memory that those take in bytes,
+   * how many have yet to be migrated, and the lowest state version, which is null without objects.
+   */
+  readonly kinds: readonly {
+    readonly kind: string;
+    readonly shards: number;
+    readonly objects: number;
+    readonly bytes: number;
+    readonly unmigrated: number;
+    readonly stateVersion: number | null;
   }[];
   /** Null if neither the cluster nor this host uses `placement`. */
   readonly placement: PlacementStatus | null;
@@ -199,6 +212,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
    *
    * `force` frees the name without waiting for the group to stop. Use it only if the group's voters are permanently lost: any that still
    * run can acknowledge writes, which are then lost.
+   *
+   * It also accepts an object's name, as `KIND/NAME`. Removing a shard deletes all its objects, and requires `force`.
    */
   removeGroup(name: string, options?: Omit<CreateGroupOptions, "members"> & { readonly force?: boolean }): Promise<void>;
   /**
@@ -429,7 +444,12 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
     // The first scrape starts the check, and has no verdict to report.
     const [isChecked, { ready }] = [host.isChecked, readiness()];
     const groups = selected.map(({ node }) => node);
-    return hostMetricsOf(host, isChecked ? ready : null, groups) + placementMetricsOf(host.root.options.id, host.placer.status());
+    const { id } = host.root.options;
+    return (
+      hostMetricsOf(host, isChecked ? ready : null, groups) +
+      objectMetricsOf(id, host.objectMemory) +
+      placementMetricsOf(id, host.placer.status())
+    );
   }
 
   function readiness(): NodeReadiness {
@@ -457,7 +477,12 @@ export function createHostApi<Machine extends StateMachine, Kinds extends Object
     objects: objectsApi({ host, group, onReplica }, (port) => wrappers.kind(port)) as HostObjects<Kinds>,
     readiness,
     membership: membershipApi(host.root, host.changeHosts),
-    status: () => ({ host: root.status(), groups: describeGroups(host, closing !== null), placement: host.placer.status() }),
+    status: () => ({
+      host: root.status(),
+      groups: describeGroups(host, closing !== null),
+      kinds: host.objectMemory.usage(),
+      placement: host.placer.status(),
+    }),
     ...retirementApi(host, warn),
     metrics,
     purge: (options) => root.purge(options),

@@ -52,6 +52,7 @@ import { HostReadiness } from "./health/host-readiness.js";
 import { HostWarnings } from "./health/host-warnings.js";
 import { LeaderBalancer } from "./health/leader-balancer.js";
 import { SilenceWatch } from "./health/silence-watch.js";
+import { serveStuckQueries } from "./health/stuck-surveys.js";
 import { DescriptorReserve } from "./lifecycle/descriptor-reserve.js";
 import { type HoldWeakly, holdStrongly } from "./lifecycle/foreign-nodes.js";
 import { GroupPhases } from "./lifecycle/group-phases.js";
@@ -235,6 +236,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     });
     this.rebuilds = new RebuildCalls({ root, exchange });
     this.#warnings = new HostWarnings(this);
+    serveStuckQueries(this);
     this.#kindGuard = new KindGuard(this, { disk, local, directory, exchange });
   }
 

@@ -22,6 +22,8 @@ export const FEATURES = {
   kindHistory: 16,
   /** Shards in the group list, and the calls that name an object (host/objects/object-finder.ts). */
   shards: 16,
+  /** The notes `stuckQuery` and `stuckResponse` (host/health/stuck-surveys.ts). */
+  stuckQuery: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

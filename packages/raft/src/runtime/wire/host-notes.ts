@@ -3,6 +3,7 @@
  * purge notes. A row defines a note's number, layout and type. A new one also needs a row in features.ts.
  */
 import { MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
+import { MAX_STUCK_ERROR_LENGTH } from "../api/executor.js";
 import { MAX_GROUP_NAME_BYTES, MAX_ZONE_BYTES } from "../api/options.js";
 import {
   blob,
@@ -33,6 +34,7 @@ export const MAX_STUCK_GROUPS = 10;
 export const MAX_REASON_CHARACTERS = 300;
 export const MAX_REPORTS = 100;
 export const MAX_QUERIED = 1024;
+export const MAX_STUCK_ITEMS = 1000;
 
 const memberId = text(MAX_MEMBER_ID_BYTES);
 const memberIds = listOf(memberId, MAX_MEMBERS, "members");
@@ -89,6 +91,17 @@ export type PurgeFinding = ValueOf<typeof purgeFinding>;
 const purgeFinding = struct({
   kind: oneOf(["member", "replica", "file", "database", "session"]),
   message: text(4 * MAX_FAILURE_CHARACTERS),
+});
+
+/** An event or a timer that keeps failing (`StuckItem`). */
+const stuckItem = struct({
+  name: text(MAX_GROUP_NAME_BYTES),
+  what: oneOf(["event", "timer"]),
+  id: u64,
+  handler: text(MAX_GROUP_NAME_BYTES),
+  since: u64,
+  attempts: u32,
+  error: text(4 * MAX_STUCK_ERROR_LENGTH),
 });
 
 export const HOST_NOTES = {
@@ -169,6 +182,10 @@ export const HOST_NOTES = {
   /** Asks a member to purge its directory (process/purge/purge-calls.ts). `findings` is null until it has finished. */
   purgeRequest: request(130, "purgeResponse", {}),
   purgeResponse: response(131, { findings: optional(listOf<PurgeFinding>(purgeFinding, MAX_REPORTS, "findings")) }),
+
+  /** Asks for the failing events and timers of the groups that the recipient leads (host/health/stuck-surveys.ts). */
+  stuckQuery: request(190, "stuckResponse", { group: text(MAX_GROUP_NAME_BYTES), object: text(MAX_GROUP_NAME_BYTES) }),
+  stuckResponse: response(191, { truncated: flag, items: listOf(stuckItem, MAX_STUCK_ITEMS, "items") }),
 };
 
 type Table = typeof HOST_NOTES;

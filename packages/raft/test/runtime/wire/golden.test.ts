@@ -263,6 +263,21 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
     "59020000000103000000070073746174653a6e",
   ],
   ["kindHistory", encodeNote(0, { kind: "kindHistory", starts: [["a"], []] }), "6700000000020100000001006100000000"],
+  [
+    "stuckQuery",
+    encodeNote(0, { kind: "stuckQuery", requestId: 5, group: "g", object: "o" }),
+    "be00000000050000000000000001006701006f",
+  ],
+  [
+    "stuckResponse",
+    encodeNote(0, {
+      kind: "stuckResponse",
+      requestId: 5,
+      truncated: true,
+      items: [{ name: "g", what: "timer", id: 2, handler: "h", since: 3, attempts: 4, error: "e" }],
+    }),
+    "bf0000000005000000000000000101000000010067010200000000000000010068030000000000000004000000010065",
+  ],
   ["replicaClosing", encodeNote(2, { kind: "replicaClosing" }), "5402000000"],
   [
     "migrationFailed",

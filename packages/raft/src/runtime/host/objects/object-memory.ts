@@ -22,6 +22,8 @@ export interface KindUsage {
   readonly objects: number;
   readonly bytes: number;
   readonly unmigrated: number;
+  /** The lowest of any object, or null if there is none. */
+  readonly stateVersion: number | null;
 }
 
 export class ObjectMemory {
@@ -53,16 +55,17 @@ export class ObjectMemory {
 
   /** Sorted by kind. */
   usage(): readonly KindUsage[] {
-    const byKind = new Map(
-      [...this.#host.kinds.keys()].sort().map((kind) => [kind, { kind, shards: 0, objects: 0, bytes: 0, unmigrated: 0 }]),
-    );
+    const unused = { shards: 0, objects: 0, bytes: 0, unmigrated: 0, stateVersion: null as number | null };
+    const byKind = new Map([...this.#host.kinds.keys()].sort().map((kind) => [kind, { kind, ...unused }]));
     for (const { kind = "", executor } of this.#host.census.shards) {
-      const [usage, objects] = [byKind.get(kind), executor?.status().objects];
+      const [usage, { objects, events = 0, stateVersion = 0 } = {}] = [byKind.get(kind), executor?.status()];
       if (usage === undefined || objects === undefined) continue;
       usage.shards += 1;
       usage.objects += objects.count;
       usage.bytes += objects.bytes;
       usage.unmigrated += objects.unmigrated;
+      // A destroyed object needs its migrations while it has events.
+      if (objects.count + events > 0) usage.stateVersion = Math.min(usage.stateVersion ?? stateVersion, stateVersion);
     }
     return [...byKind.values()];
   }

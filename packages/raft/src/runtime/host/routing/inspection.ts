@@ -1,5 +1,6 @@
 /** The routed query behind `quorate group show`. The host serves it itself, so it works with every kind of state machine. */
 import { encodeUtf8 } from "../../../core/utf8.js";
+import type { MachineStatus } from "../../api/executor.js";
 import { type MachineInspection, namedCallsOf } from "../../api/named-calls.js";
 import type { Group } from "../../group/group.js";
 import { statusOf } from "../../group/status/status.js";
@@ -23,6 +24,8 @@ export interface Inspection {
   readonly appliedIndex: number;
   /** Null for a shard, and unless the state machine is from `defineMachine`. */
   readonly machine: MachineInspection | null;
+  /** Only for a shard. */
+  readonly objects?: MachineStatus["objects"];
 }
 
 export function isInspection(addressed: Uint8Array): boolean {
@@ -46,6 +49,7 @@ export function inspectGroup(node: Group, machine: object, message: Uint8Array):
     answeredBy: id,
     appliedIndex: lastApplied,
     machine: described,
+    ...(object === undefined && { objects: node.executor?.status().objects }),
   };
   // JSON escapes lone surrogates, so it can always be encoded.
   return encodeUtf8(JSON.stringify(inspection)) as Uint8Array;
