@@ -1,25 +1,32 @@
-/** One customer's state machine. It learns of purchases from the shops, and sends reviews back to them. */
-import { defineMachine, Rejection } from "@quorate/raft";
+/** A buyer's balance, and an index of their orders, which the orders' events keep up to date. */
+import { defineMachine } from "@quorate/raft";
+import type { Order } from "./order.js";
+import { checkAmounts } from "./product.js";
 
 const MAX_PURCHASES = 100_000;
 
 export const customer = defineMachine({
   version: 1,
-  initial: { purchases: [] as { shop: string; item: string; stars?: number }[] },
-  events: {} as { reviewed: { shop: string; item: string; stars: number } },
+  initial: { balance: 0, purchases: new Map<string, Omit<Order, "buyer">>() },
   commands: {
-    bought(state, shop: string, item: string): void {
-      if (state.purchases.length >= MAX_PURCHASES) throw new Rejection(`${this.name} has too many purchases`);
-      state.purchases.push({ shop, item });
+    deposit(state, amount: number): number {
+      checkAmounts({ amount });
+      state.balance += amount;
+      return state.balance;
     },
-    review(state, shop: string, item: string, stars: number): number {
-      if (![1, 2, 3, 4, 5].includes(stars)) throw new Rejection("stars must be a whole number from 1 to 5");
-      const purchase = state.purchases.find((each) => each.shop === shop && each.item === item && each.stars === undefined);
-      if (purchase === undefined) throw new Rejection(`${this.name} has no such purchase to review`);
-      purchase.stars = stars;
-      this.emit("reviewed", { shop, item, stars });
-      return stars;
+    charge(state, price: number): boolean {
+      if (state.balance < price) return false;
+      state.balance -= price;
+      return true;
+    },
+    /** An order's events arrive in order, so an old status never overwrites a newer one. */
+    index({ purchases }, id: string, item: string, status: Order["status"]): void {
+      purchases.set(id, { item, status });
+      if (purchases.size > MAX_PURCHASES) purchases.delete(purchases.keys().next().value as string);
     },
   },
-  queries: { purchases: (state) => state.purchases },
+  queries: {
+    balance: (state) => state.balance,
+    purchases: (state) => Array.from(state.purchases, ([id, purchase]) => ({ id, ...purchase })),
+  },
 });

@@ -1,15 +1,18 @@
 /**
- * One host of a marketplace, in which every shop and every customer is an object with three replicas. start.ts runs five hosts, and
- * any of them accepts any request:
+ * One host of an online shop, whose carts, sellers, orders, products and customers are objects with three replicas. start.ts runs five
+ * hosts, and any of them accepts any request:
  *
- *   curl -X POST 'localhost:7500/shops/acme/orders?buyer=ada&item=anvil' -H 'Idempotency-Key: 1'    safe to repeat
- *   curl -X POST 'localhost:7501/customers/ada/reviews?shop=acme&item=anvil&stars=5'
- *   curl localhost:7502/shops/acme/ratings          also /shops, /shops/acme/orders and /customers/ada/purchases
+ *   curl -X POST 'localhost:7500/products/anvil/stock?count=10&price=30'
+ *   curl -X POST 'localhost:7500/customers/ada/balance?amount=100' -H 'Idempotency-Key: 1'     safe to repeat
+ *   curl -X POST 'localhost:7501/carts/ada/items?shop=acme&item=anvil'
+ *   curl -X POST  localhost:7501/carts/ada/checkout
+ *   curl -X POST 'localhost:7502/shops/acme/orders?buyer=ada&item=anvil'                       orders without a cart
+ *   curl localhost:7502/customers/ada/purchases     `ROUTES` has the other queries
  *   curl localhost:7503/shops/acme/live             streams the number of orders
  *   curl -X DELETE localhost:7504/shops/acme
  *
  * To add a sixth host, run `node server.js f`, and `quorate member add 127.0.0.1:7405 --data data/shops/a`. It takes its share of the
- * objects, and `quorate member retire f --data data/shops/a` takes them away again.
+ * shards, and `quorate member retire f --data data/shops/a` takes them away again.
  *
  * Point a readiness probe at /ready, and Prometheus at /metrics. See docs/guides/objects.md.
  */
@@ -23,30 +26,29 @@ import { connect, objects } from "./service.js";
 const logger = { info() {}, warn: console.warn, error: console.error };
 const host = await openRaftHost({ ...hostOptions, objects, logger });
 connect(host);
-const { shop, customer } = host.objects;
+const { cart, shop, order, product, customer } = host.objects;
 
-/** Resolves with the body of the response. Returns undefined for an unknown action. */
-function call(action: string, name: string, query: URLSearchParams, key: string | undefined): Promise<unknown> | undefined {
-  const get = (parameter: string): string => query.get(parameter) ?? "";
-  switch (action) {
-    case "GET /shops":
-      return shop.list();
-    case "POST /shops/NAME/orders":
-      return shop(name, { key }).order(get("buyer"), get("item"));
-    case "GET /shops/NAME/orders":
-      return shop(name).orders();
-    case "GET /shops/NAME/ratings":
-      return shop(name).ratings();
-    case "DELETE /shops/NAME":
-      return shop.remove(name);
-    case "GET /customers/NAME/purchases":
-      return customer(name).purchases();
-    case "POST /customers/NAME/reviews":
-      return customer(name, { key }).review(get("shop"), get("item"), Number(get("stars")));
-    default:
-      return undefined;
-  }
-}
+/** Each resolves with the body of its response. */
+type Route = (name: string, options: { key: string | undefined }, get: (parameter: string) => string) => Promise<unknown>;
+
+const ROUTES = new Map<string, Route>([
+  ["POST /carts/NAME/items", (name, options, get) => cart(name, options).add(get("shop"), get("item"))],
+  ["GET /carts/NAME/items", (name) => cart(name).lines()],
+  ["POST /carts/NAME/checkout", (name, options) => cart(name, options).checkout()],
+  ["GET /shops", (_name, _options, get) => shop.list({ after: get("after").slice(0, 64), limit: 100 })],
+  ["POST /shops/NAME/orders", (name, options, get) => shop(name, options).order(get("buyer"), get("item"))],
+  ["GET /shops/NAME/orders", (name) => shop(name).orders()],
+  ["DELETE /shops/NAME", (name) => shop.remove(name)],
+  ["GET /orders/NAME", (name) => order(name).details()],
+  [
+    "POST /products/NAME/stock",
+    (name, options, get) => product(name, options).restock(Number(get("count")), Number(get("price"))),
+  ],
+  ["GET /products/NAME/stock", (name) => product(name).stock()],
+  ["POST /customers/NAME/balance", (name, options, get) => customer(name, options).deposit(Number(get("amount")))],
+  ["GET /customers/NAME/balance", (name) => customer(name).balance()],
+  ["GET /customers/NAME/purchases", (name) => customer(name).purchases()],
+]);
 
 /** The watch follows the shop from host to host, and ends if it is deleted. */
 async function stream(name: string, response: ServerResponse): Promise<void> {
@@ -69,9 +71,10 @@ async function respond(response: ServerResponse): Promise<unknown> {
   const [, kind, name = "", rest = ""] = /^\/(\w+)(?:\/([\w-]{1,64})(\/\w+)?)?$/.exec(path) ?? [];
   const action = `${method} /${kind}${name && "/NAME"}${rest}`;
   if (action === "GET /shops/NAME/live") return stream(name, response);
-  const pending = call(action, name, new URLSearchParams(query), headersDistinct["idempotency-key"]?.[0]);
-  if (pending === undefined) return response.writeHead(404).end();
-  const body = await pending;
+  const route = ROUTES.get(action);
+  if (route === undefined) return response.writeHead(404).end();
+  const parameters = new URLSearchParams(query);
+  const body = await route(name, { key: headersDistinct["idempotency-key"]?.[0] }, (each) => parameters.get(each) ?? "");
   if (body === undefined) return response.writeHead(204).end();
   return response.setHeader("content-type", "application/json").end(`${JSON.stringify(body)}\n`);
 }

@@ -1,20 +1,21 @@
 /** The kinds of object, and the messages between them. The server and the unit test share this file. */
-import { RaftError, type RaftHost, Rejection, type StateMachine } from "@quorate/raft";
+import type { RaftHost, StateMachine } from "@quorate/raft";
+import { cart } from "./cart.js";
 import { customer } from "./customer.js";
+import { order } from "./order.js";
+import { product } from "./product.js";
 import { shop } from "./shop.js";
 
-export const objects = { shop, customer };
+export const objects = { cart, shop, order, product, customer };
 
-/** A handler is retried until it succeeds, and the event's key makes the recipient apply the message only once. */
-export function connect({ objects: { shop, customer } }: RaftHost<StateMachine, typeof objects>): void {
-  shop.handle({ ordered: ({ buyer, item }, { name, key }) => customer(buyer, { key }).bought(name, item).catch(dropRejected) });
-  customer.handle({
-    reviewed: (review, { key }) => shop(review.shop, { key }).rate(review.item, review.stars).catch(dropRejected),
+/** A handler is retried until it succeeds. With the event's key, each call takes effect once, and returns the same result again. */
+export function connect({ objects: { cart, shop, order, product, customer } }: RaftHost<StateMachine, typeof objects>): void {
+  cart.handle({ bought: (line, { name, key }) => shop(line.shop, { key }).order(name, line.item) });
+  shop.handle({ ordered: ({ id, buyer, item }, { key }) => order(id, { key }).place(buyer, item) });
+  order.handle({
+    reserve: async ({ item }, { name, key }) => order(name, { key }).reserved(await product(item, { key }).reserve()),
+    charge: async ({ buyer, price }, { name, key }) => order(name, { key }).charged(await customer(buyer, { key }).charge(price)),
+    release: ({ item }, { key }) => product(item, { key }).release(),
+    changed: ({ buyer, item, status }, { name, key }) => customer(buyer, { key }).index(name, item, status),
   });
-}
-
-/** A retry would be rejected again, or the shop has been deleted. */
-function dropRejected(error: unknown): void {
-  if (!(error instanceof Rejection || (error instanceof RaftError && error.cause instanceof Rejection))) throw error;
-  console.warn(`a message was dropped: ${error.message}`);
 }

@@ -8,6 +8,10 @@ export class BadRequest extends Error {}
 export function describeError(error: unknown): { status: number; text: string } {
   if (error instanceof BadRequest) return { status: 400, text: error.message };
   if (error instanceof Rejection) return { status: 409, text: error.message };
+  if (error instanceof RaftError && error.reason === "keyReused")
+    return { status: 422, text: "this Idempotency-Key was already used for a different request" };
+  if (error instanceof RaftError && error.option === "key")
+    return { status: 400, text: "the Idempotency-Key must have 1 to 1024 characters" };
   if (error instanceof RaftError && error.code !== "invalidArgument" && error.code !== "tooLarge") {
     if (error.outcome !== "not-executed")
       return { status: 504, text: "the request may have taken effect: check before you retry" };

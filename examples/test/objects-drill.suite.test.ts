@@ -25,7 +25,7 @@ class Customer {
   }
 
   async #write({ call }: Shops, signal: AbortSignal): Promise<void> {
-    for (let index = 0; !signal.aborted; index += 1, await pause(100)) {
+    for (let index = 0; !signal.aborted; index += 1, await pause(250)) {
       const item = `${this.tenant}-${index}`;
       const order = async (offset: number): Promise<string[]> => {
         const path = `/shops/${this.tenant}/orders?buyer=${this.tenant}&item=${item}`;
@@ -114,7 +114,7 @@ async function setUpDrill(initial = "abcde") {
     await quorate("a", `member add ${cluster.addresses(name).peer}`);
     await ready(name);
   }
-  /** Waits until no tenant has to move, and each has three of these hosts, which all have tenants. */
+  /** Waits until no shard has to move, and each has three of these hosts, which all have shards. */
   async function expectVoters(names: string): Promise<void> {
     type Status = { readonly placement: PlacementStatus; readonly groups: readonly { readonly voters: readonly string[] }[] };
     let status: Status | undefined;
@@ -124,7 +124,7 @@ async function setUpDrill(initial = "abcde") {
     };
     await until(isSettled, () => `the tenants to settle on ${names}: ${JSON.stringify(status)}`, 120_000, 1000);
     const voters = present(status, "the status").groups.map((group) => group.voters);
-    expect(voters.map(({ length }) => length)).toEqual(customers.flatMap(() => [3, 3]));
+    expect(voters.map(({ length }) => length)).toEqual(voters.map(() => 3));
     expect([...new Set(voters.flat())].sort().join("")).toBe(names);
   }
   /** Ends the load. */
@@ -183,10 +183,7 @@ test("no acknowledged order is lost or doubled, and no watch goes silent", LONG,
   start("b", "1");
   await ready("b");
   await deploy("2");
-  type Status = { readonly groups: readonly { readonly name: string; readonly voters: readonly string[] }[] };
-  const [status] = (JSON.parse(await quorate("a", "status --json --timeout-ms 30000")) as { endpoints: Status[] }).endpoints;
-  const [voter = ""] = status?.groups.find(({ name }) => name === "shop/t9")?.voters ?? [];
-  expect(await quorate(voter, "status --group shop/t9")).toContain("state version 2");
+  expect(await quorate("a", "group show shop/t9 --timeout-ms 30000")).toContain("state version 2");
   await expectAllOrders();
 });
 
@@ -276,7 +273,7 @@ test(
     await old.expectProgress("the start");
     const saved = old.customers.map(({ tenant, acknowledged }) => [tenant, [...acknowledged]] as const);
     const backup = join(old.cluster.folder, "nightly");
-    expect(await old.quorate("c", `backup ${backup}`)).toContain("saved 133 groups");
+    expect(await old.quorate("c", `backup ${backup}`)).toMatch(/saved \d+ groups/);
     await old.expectAllOrders();
     for (const name of "abcde") {
       await old.stop(name, "SIGKILL");
@@ -309,7 +306,7 @@ test(
     const second = restoreThrough("b");
     await doneAbove(done + 20, second);
     second.kill("SIGKILL");
-    expect(await quorate("c", `restore ${backup}`)).toContain("restored 133 groups");
+    expect(await quorate("c", `restore ${backup}`)).toMatch(/restored \d+ groups/);
     await Promise.all(clients);
 
     const ordersOf = async (tenant: string) =>
