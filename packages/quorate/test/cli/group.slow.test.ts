@@ -114,7 +114,8 @@ test("a blocked object is found and explained through any host, until it is rele
     objects.org.handle(
       {
         async opened(title, { key, attempt }) {
-          await objects.tally("all", { ...patient, key: `${"k".repeat(900)}${key}` }).add(attempt);
+          const call = objects.tally("all", { ...patient, key }).add(attempt);
+          await call.catch((error: Error) => Promise.reject(Object.assign(error, { message: "a long message ".repeat(50) })));
           if (title === "twice") throw new Error("the response was lost");
         },
       },

@@ -11,7 +11,7 @@ import { emitWarning } from "../../platform/log/process-warning.js";
 import { WarningLimiter } from "../../platform/log/warning-limiter.js";
 import { detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
-import { pendingMigration } from "../../runtime/api/executor.js";
+import { MAX_STUCK_ERROR_LENGTH, pendingMigration } from "../../runtime/api/executor.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { MAX_RETRY_DELAY_MS, readMachineOptions } from "../../runtime/api/machine-options.js";
 import { DAY_MS, URGENT_CALLER } from "../../runtime/api/node-call-options.js";
@@ -21,7 +21,7 @@ import { LinkedList } from "../../runtime/linked-list.js";
 import { encodeBuiltIn } from "../../runtime/wire/built-in-calls.js";
 import { addressed } from "../../runtime/wire/object-calls.js";
 import type { MachineCodec } from "../values/codec.js";
-import { describeThrown } from "../values/errors.js";
+import { describeThrown, shortened } from "../values/errors.js";
 import type { Applied, CellName } from "../versioned/applied.js";
 import type { Item } from "../versioned/backlog.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
@@ -389,7 +389,9 @@ function checkOptions(options: HandleOptions, defaultOnError: OnError): Required
 }
 
 function describeHandlerError(error: unknown): string {
-  return `${describeFailure(error)}${error instanceof RaftError && error.reason === "keyReused" ? ALREADY_APPLIED : ""}`;
+  if (!(error instanceof RaftError && error.reason === "keyReused")) return describeFailure(error);
+  // The advice must survive when the whole text is shortened for an operator.
+  return `${shortened(describeFailure(error), MAX_STUCK_ERROR_LENGTH - ALREADY_APPLIED.length - 1)}${ALREADY_APPLIED}`;
 }
 
 function warnOfFailures(handlers: ReadonlyMap<string, EventHandler>, warn: (message: string) => void): OnError {
