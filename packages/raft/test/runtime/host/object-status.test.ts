@@ -36,9 +36,7 @@ test("a kind can be replaced only once its shards have been removed, which needs
   await using cluster = await start();
   for (const name of await cluster.host("a").objects.cart.list()) await cluster.host("a").objects.cart.remove(name);
   const replaced = { objects: { basket: cart, order: cart }, shards: {} } as never;
-  await expect(cluster.restart("a", replaced)).rejects.toThrow(
-    /"cart" still has shards .*Even an empty shard counts.*needs force/,
-  );
+  await expect(cluster.restart("a", replaced)).rejects.toThrow(/shards such as "\/cart.*Even an empty shard counts.*needs force/);
 
   const host = await cluster.restart("a", { objects: { cart, order: cart } });
   await cluster.settle();

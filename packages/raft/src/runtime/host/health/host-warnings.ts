@@ -95,7 +95,7 @@ export class HostWarnings {
     const objects = [...this.#host.unstarted].filter(({ kind }) => kind !== undefined && !this.#host.kinds.has(kind));
     if (objects.length === 0) return null;
     const kinds = [...new Set(objects.map(({ kind }) => JSON.stringify(kind)))].sort().join(", ");
-    return `this host does not run its replicas of ${groupsText(objects.map(({ name }) => name))}, because its option objects lacks ${kinds}: finish the deploy, or remove those groups with removeGroup and force (quorate group remove --force), which deletes their objects`;
+    return `this host does not run its replicas of ${groupsText(objects.map(({ name }) => name))}, because its option objects lacks ${kinds}: finish the deploy, or remove those groups with removeGroup and force, which deletes their objects`;
   }
 
   #formerHostsIn(subject: Group): string | null {

@@ -47,7 +47,7 @@ export function refusalOf({ dropped, added }: Replacement, objects: Iterable<Sto
   if (first === undefined) return null;
   const example = oldest.get(first) as StoredObject;
   return invalid(
-    `objects drops ${kindsText(lost)} and adds ${kindsText(added)}, but ${isShard(example) ? "shards" : "objects"} such as ${shown(example.name)} still exist. Objects are stored under the name of their kind, so a renamed kind would start empty. If this is a rename, keep ${shown(first)} as the key in objects. To replace a kind, deploy with both kinds, remove the old kind's objects and then its shards (removeGroup with force), and then drop it`,
+    `objects drops ${kindsText(lost)} and adds ${kindsText(added)}, but ${isShard(example) ? "shards" : "objects"} such as ${shown(example.name)} still exist. Objects are stored under the name of their kind, so a renamed kind would start empty. If this is a rename, keep ${shown(first)} as the key in objects. To replace a kind, deploy with both kinds, stop calling the old one, pass each of its groups in host.status().groups to host.removeGroup, and then drop it. Even an empty shard counts, and removing one needs force`,
     { option: "objects" },
   );
 }
