@@ -50,6 +50,7 @@ export type { Alarm } from "./runtime/discovery/member.js";
 export type { Discover, DiscoveryOptions, ReplicaOptions } from "./runtime/discovery/options.js";
 export type { ReplicaStatus } from "./runtime/discovery/replica-host.js";
 export type { BackupCallOptions, RestoreGroupOptions } from "./runtime/facade/backup-api.js";
+export type { NamePage } from "./runtime/facade/object-list.js";
 export type { RetireOptions } from "./runtime/facade/placement-api.js";
 export type { CreateGroupOptions, LocateOptions, RaftHost, RaftHostOptions, RaftHostStatus } from "./runtime/facade/raft-host.js";
 export type { GroupRoute, RouteOptions } from "./runtime/facade/route.js";

@@ -76,6 +76,27 @@ test.each([
   300_000,
 );
 
+test("the recipes of docs/guides/objects.md run together", async () => {
+  const examples = examplesIn("docs/guides/objects.md");
+  const { true: definitions = [], false: calls = [] } = Object.groupBy(examples, (each) => `${each.includes("defineMachine(")}`);
+  const [port] = await freePorts(1);
+  const printed = await runProgram(`import { defineMachine, openRaftHost } from "@quorate/raft";
+    const [id, directory, secret] = ["a", "data", "a secret that is long enough for any cluster"];
+    const cluster = [{ name: id, address: "127.0.0.1:${port}" }];
+    ${definitions.join("")}
+    ${calls.join("").replace("objects: { cart }", "objects: { cart, order, stock: account, wallet: account, history }")}
+    await objects.stock("tea").adjust(2);
+    await objects.wallet("ada").adjust(10);
+    await objects.history("ada").note("1", "pending");
+    for (const [name, item, status] of [["1", "tea", "paid"], ["2", "tea", "declined"], ["3", "jam", "out of stock"]] as const) {
+      await objects.order(name).place("ada", item);
+      for await (const orders of objects.history.watch("ada", "orders")) if (new Map(orders).get(name) === status) break;
+    }
+    console.log(await objects.stock("tea").adjust(-1), await objects.stock("tea").adjust(-1));
+    await host.close();`);
+  expect(printed).toEqual([...examples.flatMap(promised), "true false"]);
+});
+
 test.each([
   ["README.md", /```js\n(import { defineMachine.*?)```/s, ["booked", "taken"]],
   ["packages/raft/README.md", /```ts\n(.*?)```/s, ["5"]],
