@@ -55,6 +55,7 @@ export const PROMISE_FACE: ReadonlySet<string> = new Set([
   "packages/raft/src/runtime/facade/placement-api.ts",
   "packages/raft/src/runtime/facade/route.ts",
   "packages/raft/src/runtime/facade/objects-api.ts",
+  "packages/raft/src/runtime/facade/object-list.ts",
   "packages/raft/src/runtime/facade/membership-api.ts",
   "packages/raft/src/runtime/api/typed-call.ts",
   "packages/raft/src/runtime/facade/promised.ts",

@@ -74,5 +74,5 @@ export function readShardCounts(given: unknown, kinds: ReadonlyMap<string, KindH
 }
 
 export function isShardCount(count: unknown): count is number {
-  return typeof count === "number" && count >= 1 && count <= MAX_SHARDS && Number.isInteger(Math.log2(count));
+  return typeof count === "number" && Number.isInteger(count) && count >= 1 && count <= MAX_SHARDS && (count & (count - 1)) === 0;
 }
