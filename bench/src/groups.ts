@@ -1,14 +1,19 @@
 /** `npm run bench -- groups`: many Raft groups, when they are idle, when they are busy, when a host is lost, on 15 hosts, and while they move. */
+import { withBuild } from "./against/checkout.js";
 import { backupTable } from "./groups/backups.js";
 import { busyTable } from "./groups/busy.js";
 import { erasureTables } from "./groups/erasure.js";
 import { hostLossTable } from "./groups/host-loss.js";
 import { idleTable } from "./groups/idle.js";
-import { objectTable } from "./groups/objects.js";
+import { largeShopTable } from "./groups/large-shop.js";
 import { placementTables } from "./groups/placement.js";
 import { routeTables } from "./groups/routes.js";
 import { scaleOutTable } from "./groups/scale-out.js";
+import { shardTable } from "./groups/shards.js";
 import { runBench } from "./one-table.js";
+
+/** Release 0.14.0. A directory with a built checkout saves building it. */
+const LAST_WITHOUT_SHARDS = process.env["BENCH_RELEASE"] ?? "58434681";
 
 await runBench({
   name: "groups",
@@ -37,10 +42,28 @@ await runBench({
       high: 10_000,
     },
     "object-ms": {
-      meaning: "the length of a round of commands to objects, or 0 to skip objects",
+      meaning: "the length of a round of commands to objects",
       standard: 2500,
-      low: 0,
+      low: 100,
       high: 60_000,
+    },
+    "compared-carts": {
+      meaning: "the most objects in the comparison with release 0.14.0, or 0 to skip it. BENCH_RELEASE may name a built checkout",
+      standard: 1_000_000,
+      low: 0,
+      high: 10_000_000,
+    },
+    carts: {
+      meaning: "the number of objects in the first large shop, or 0 to skip it",
+      standard: 1_000_000,
+      low: 0,
+      high: 10_000_000,
+    },
+    "more-carts": {
+      meaning: "the number of objects in the second, or 0 to skip it. The default needs about 12 GiB of memory",
+      standard: 10_000_000,
+      low: 0,
+      high: 100_000_000,
     },
     "placed-groups": {
       meaning: "the number of groups that move from three hosts to six, or 0 to skip that",
@@ -69,32 +92,25 @@ await runBench({
     },
   },
   async measure(numbers, { directory }) {
-    const {
-      groups,
-      seconds,
-      rounds,
-      "loss-groups": lossGroups,
-      "spread-groups": spreadGroups,
-      "routed-groups": routedGroups,
-      "placed-groups": placedGroups,
-      "purged-groups": purgedGroups,
-      "backed-up-groups": backedUpGroups,
-    } = numbers;
-    const busy = rounds === 0 ? [] : [...(await busyTable(directory, rounds)), ""];
-    const hostLoss = lossGroups === 0 ? [] : [...(await hostLossTable(directory, lossGroups)), ""];
-    const scaleOut = spreadGroups === 0 ? [] : [...(await scaleOutTable(directory, spreadGroups)), ""];
-    const routed = routedGroups === 0 ? [] : [...(await routeTables(directory, routedGroups)), ""];
-    const objects = numbers["object-ms"] === 0 ? [] : [...(await objectTable(directory, numbers["object-ms"])), ""];
-    const placed = placedGroups === 0 ? [] : [...(await placementTables(directory, placedGroups, numbers["routed-writes"])), ""];
-    const purged =
-      purgedGroups === 0
-        ? []
-        : [...(await erasureTables(directory, purgedGroups, numbers["large-mib"], numbers["routed-writes"])), ""];
-    const backedUp =
-      backedUpGroups === 0
-        ? []
-        : [...(await backupTable(directory, backedUpGroups, numbers["large-mib"], numbers["routed-writes"])), ""];
-    const idle = groups === 0 ? [] : [...(await idleTable(directory, groups, seconds)), ""];
-    return [...busy, ...hostLoss, ...scaleOut, ...routed, ...objects, ...placed, ...purged, ...backedUp, ...idle].slice(0, -1);
+    const { "large-mib": largeMiB, "routed-writes": perSecond, "object-ms": roundMs } = numbers;
+    const shops = [numbers.carts, numbers["more-carts"]].filter((carts) => carts > 0);
+    const parts: [size: number, measure: (size: number) => Promise<readonly string[]>][] = [
+      [numbers.rounds, (rounds) => busyTable(directory, rounds)],
+      [numbers["loss-groups"], (groups) => hostLossTable(directory, groups)],
+      [numbers["spread-groups"], (groups) => scaleOutTable(directory, groups)],
+      [numbers["routed-groups"], (groups) => routeTables(directory, groups)],
+      [
+        numbers["compared-carts"],
+        (carts) => withBuild(LAST_WITHOUT_SHARDS, (build) => shardTable(directory, build, carts, roundMs)),
+      ],
+      [shops.length, () => largeShopTable(directory, shops, perSecond)],
+      [numbers["placed-groups"], (groups) => placementTables(directory, groups, perSecond)],
+      [numbers["purged-groups"], (groups) => erasureTables(directory, groups, largeMiB, perSecond)],
+      [numbers["backed-up-groups"], (groups) => backupTable(directory, groups, largeMiB, perSecond)],
+      [numbers.groups, (groups) => idleTable(directory, groups, numbers.seconds)],
+    ];
+    const lines: string[] = [];
+    for (const [size, measure] of parts) if (size > 0) lines.push(...(await measure(size)), "");
+    return lines.slice(0, -1);
   },
 });

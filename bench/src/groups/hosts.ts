@@ -8,6 +8,7 @@ import type { Methods } from "./member.js";
 
 export const HOSTS = ["a", "b", "c"] as const;
 export const READY_WITHIN_MS = 300_000;
+const USE_LIBRARY = new URL("../against/use-library.js", import.meta.url);
 const MEMBER = new URL("./member.js", import.meta.url);
 
 type Name = (typeof HOSTS)[number];
@@ -28,18 +29,22 @@ interface Settings {
   readonly placement?: PlacementOptions;
   /** The other hosts wait to be added. By default, all are initial members. */
   readonly initialHosts?: number;
+  /** The URL of another build's `@quorate/raft`. */
+  readonly library?: string;
+  /** Makes `longestTurn` work, at the cost of a timer. */
+  readonly watchesTurns?: boolean;
 }
 
 type Body<Id extends string, Result> = (
   members: Readonly<Record<Id, Member>>,
-  start: (name: Id, options?: Pick<RaftHostOptions, "purgePeriodMs">) => Promise<void>,
+  start: (name: Id, options?: Pick<RaftHostOptions, "purgePeriodMs"> & { readonly version?: number }) => Promise<void>,
 ) => Promise<Result>;
 
 /** Calls `body` once the hosts are open. `start` replaces a member that has exited. */
 export async function withCluster<Id extends string, Result>(
   parent: string,
   names: readonly Id[],
-  { machine, idleHeartbeatMs = 60_000, placement, initialHosts = names.length }: Omit<Settings, "groups">,
+  { machine, idleHeartbeatMs = 60_000, placement, initialHosts = names.length, library, watchesTurns }: Omit<Settings, "groups">,
   body: Body<Id, Result>,
 ): Promise<Result> {
   const directory = mkdtempSync(join(parent, "groups-"));
@@ -48,10 +53,17 @@ export async function withCluster<Id extends string, Result>(
   const cluster = names.slice(0, initialHosts).map((name) => ({ name, address: addressOf(name) }));
   const members = {} as Record<Id, Member>;
   const maxGroups = names.length > HOSTS.length ? 100_000 : 10_000;
-  const start = (id: Id, options = {}): Promise<void> => {
-    members[id] = new Member(id, MEMBER, ["--expose-gc"], ({ error }) => error);
+  const flags = [
+    "--expose-gc",
+    ...(library === undefined ? [] : [`--import=${USE_LIBRARY.href}?library=${encodeURIComponent(library)}`]),
+  ];
+  const start: Parameters<typeof body>[1] = (id, { version, ...options } = {}) => {
+    members[id] = new Member(id, MEMBER, flags, ({ error }) => error);
     const own = { id, address: addressOf(id), directory: join(directory, id), join: names.indexOf(id) >= initialHosts };
-    return members[id].call("open", { ...own, cluster, idleHeartbeatMs, maxGroups, placement, ...options }, machine);
+    return members[id].call("open", { ...own, cluster, idleHeartbeatMs, maxGroups, placement, ...options }, machine, {
+      version,
+      watchesTurns,
+    });
   };
   try {
     await Promise.all(names.map((id) => start(id)));

@@ -2,9 +2,10 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { openRaftHost, type RaftHost, type RaftHostOptions, type RaftNode } from "@quorate/raft";
 import { TallyMachine } from "../embedded/tally-machine.js";
-import { KINDS, type ObjectHost, objectMethods } from "./object-calls.js";
+import { LongTurns } from "./long-turns.js";
 import { counter, routeMethods } from "./route-calls.js";
 import { RoutedWrites } from "./routed-writes.js";
+import { type ShopHost, shopKinds, shopMethods } from "./shop-calls.js";
 
 const CREATED_TOGETHER = 50;
 const PATIENT = { timeoutMs: 60_000 };
@@ -14,6 +15,9 @@ let address = "";
 /** The replicas that have started here, including those that have left again. */
 let arrivals = 0;
 let routing: RoutedWrites | null = null;
+let longTurns: LongTurns | null = null;
+/** The longest time from an event's command to its handler. */
+let longestDelayMs = 0;
 
 const nodeOf = (name: string) => host.group(name) as RaftNode<ReturnType<typeof counter>>;
 const routeOf = (name: string) => (host as RaftHost<ReturnType<typeof counter>>).route(name);
@@ -22,8 +26,13 @@ const anyNameOf = (names: readonly string[]) => names[Math.floor(Math.random() *
 const anyOf = (names: readonly string[]) => nodeOf(anyNameOf(names));
 
 const METHODS = {
-  async open(options: Omit<RaftHostOptions, "stateMachine">, machine: "bytes" | "versioned" | "objects") {
-    const objects = machine === "objects" ? KINDS : undefined;
+  async open(
+    options: Omit<RaftHostOptions, "stateMachine">,
+    machine: "bytes" | "versioned" | "shop",
+    { version = 1, watchesTurns = false },
+  ) {
+    const objects = machine === "shop" ? shopKinds(version) : undefined;
+    if (watchesTurns) longTurns = new LongTurns();
     host = await openRaftHost({
       ...options,
       objects,
@@ -31,7 +40,8 @@ const METHODS = {
     });
     address = options.address ?? "";
     if (options.placement !== undefined) host.onReplica(() => (arrivals += 1));
-    if (machine === "versioned") host.onReplica((_node, name) => counter.handle(nodeOf(name), {}));
+    const emitted = (at: number) => (longestDelayMs = Math.max(longestDelayMs, Date.now() - at));
+    if (machine === "versioned") host.onReplica((_node, name) => counter.handle(nodeOf(name), { emitted }));
   },
   async create(count: number) {
     const create = async (index: number) => (await host.createGroup(`tenant-${index}`, PATIENT)).read(() => null, PATIENT);
@@ -150,13 +160,19 @@ const METHODS = {
     const { heapUsed, arrayBuffers } = process.memoryUsage();
     return heapUsed + arrayBuffers;
   },
-  startRouting(perSecond: number) {
+  longestTurn: () => (longTurns as LongTurns).take(),
+  longestDelay() {
+    const ms = longestDelayMs;
+    longestDelayMs = 0;
+    return ms;
+  },
+  startRouting(perSecond: number, command: "add" | "ping" = "add") {
     const names = host.status().groups.map(({ name }) => name);
-    routing = new RoutedWrites(perSecond, () => counter.at(routeOf(anyNameOf(names))).add());
+    routing = new RoutedWrites(perSecond, () => counter.at(routeOf(anyNameOf(names)))[command]());
   },
   stopRouting: () => (routing as RoutedWrites).stop(),
   ...routeMethods(() => host as RaftHost<ReturnType<typeof counter>>),
-  ...objectMethods(() => host as ObjectHost),
+  ...shopMethods(() => host as ShopHost),
   close: () => host.close(),
 };
 

@@ -9,8 +9,12 @@ const initial: { count: number; ballast?: string[] } = { count: 0 };
 export const counter = defineMachine({
   version: 1,
   initial,
+  events: {} as { emitted: number },
   commands: {
     add: (state) => ++state.count,
+    ping() {
+      this.emit("emitted", Date.now());
+    },
     grow(state, text: string) {
       state.ballast ??= [];
       state.ballast.push(text);
