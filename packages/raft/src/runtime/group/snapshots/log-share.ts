@@ -3,8 +3,10 @@
  *
  * A log as large as the snapshot does not count, and is never given up. It is cheaper to keep than the snapshot is to write, to copy,
  * or to send to a follower that has restarted. The size of an on-disk state is unknown, so it keeps all its trailing entries.
+ * A shard's whole log counts. Its snapshot is a plain copy of its memory, which such a log would double.
  */
 import type { Index, Micros } from "../../../core/types.js";
+import { executorOf } from "../../api/executor.js";
 import type { LogBudgets, LogHolder } from "../shared/log-budget.js";
 import { compactionPoint, ENTRY_OVERHEAD_BYTES, logFootprint, neededByConnected, startOfLast } from "./follower-retention.js";
 import type { LogCompaction } from "./log-compaction.js";
@@ -27,7 +29,7 @@ export class LogShare {
   readonly #budgets: LogBudgets;
   readonly #inMemory: LogHolder = { excess: () => this.#excessInMemory, reduce: (done) => this.#reduceInMemory(done) };
   readonly #onDisk: LogHolder = {
-    excess: () => Math.max(0, this.#compaction.unreleasedBytes - this.#snapshotBytes),
+    excess: () => Math.max(0, this.#compaction.unreleasedBytes - this.#exemptBytes),
     reduce: (done) => this.#mayStart && this.#space.allowsAttempt() && this.#compaction.releaseCompacted(this.#ending(done)),
   };
   readonly #segments: LogHolder = { excess: () => this.#excessSegmentBytes, reduce: (done) => this.#trim(done) };
@@ -102,10 +104,14 @@ export class LogShare {
     return files.bytesOf(positionOf(raft.snapshot));
   }
 
+  get #exemptBytes(): number {
+    return executorOf(this.#parts.runner.machine)?.shard === undefined ? this.#snapshotBytes : 0;
+  }
+
   get #excessInMemory(): number {
     const { raft, runner } = this.#parts;
     if (runner.durable !== null) return runner.bytesSinceSnapshot + runner.entriesSinceSnapshot * ENTRY_OVERHEAD_BYTES;
-    return Math.max(0, logFootprint(raft) - this.#snapshotBytes);
+    return Math.max(0, logFootprint(raft) - this.#exemptBytes);
   }
 
   get #mayStart(): boolean {
@@ -155,7 +161,7 @@ export class LogShare {
     const { raft, driver } = this.#parts;
     const [start, needed] = [raft.logStart.index, this.#neededIndex];
     if (needed <= start) return start;
-    const index = Math.min(needed, startOfLast(raft, raft.lastApplied, Math.max(keptBytes, this.#snapshotBytes), start));
+    const index = Math.min(needed, startOfLast(raft, raft.lastApplied, Math.max(keptBytes, this.#exemptBytes), start));
     if (Math.min(index, raft.snapshot.lastIncludedIndex) > start)
       driver.feed((_core, now) => this.#compaction.forget(now, index));
     return index;
