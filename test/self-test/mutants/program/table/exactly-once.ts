@@ -101,12 +101,12 @@ export const EXACTLY_ONCE: readonly Mutant[] = [
       replace: '&& decision !== "expired" ? commandIn(request)',
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/versioned/leader-keys.ts", "machine/keys", [
+  ...bugsIn("packages/raft/src/machine/versioned/staged-cell.ts", "machine/keys", [
     {
       id: "BT25",
       title: "a repetition runs while the first call is not applied yet",
-      find: "this.#staged.get(id) ?? keys.get(id)",
-      replace: "keys.get(id)",
+      find: "this.#keys?.table.get(id) ?? this.base.keys.get(id)",
+      replace: "this.base.keys.get(id)",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/state-loader.ts", "runtime/apply-in-steps", [
@@ -212,8 +212,8 @@ export const EXACTLY_ONCE: readonly Mutant[] = [
     {
       id: "BT27",
       title: "a key returns the result of other arguments",
-      find: "if (stored.digest === digest) return",
-      replace: "if (stored.digest >= 0) return",
+      find: "if (stored.digest === digestOf(",
+      replace: "if (stored.digest >= 0 || stored.digest === digestOf(",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/member-id.ts", "runtime/unsent-responses", [

@@ -107,10 +107,8 @@ return value;`,
     {
       id: "VM10",
       title: "a member keeps its own initial state instead of the logged one",
-      find: `    this.tree = tree;
-`,
-      replace: `    if (purpose !== "initial state") this.tree = tree;
-`,
+      find: "    this.cell.tree = tree;\n",
+      replace: '    if (purpose !== "initial state") this.cell.tree = tree;\n',
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/session-table/table.ts", "runtime/group/sessions/table-golden", [
@@ -160,25 +158,25 @@ return value;`,
     {
       id: "VM06",
       title: "a command does not see the changes of the earlier commands in its batch",
-      find: "pending: pending.changes,",
-      replace: "pending: pending.applied < 0 ? pending.changes : null,",
+      find: "pending: staged.changes,",
+      replace: "pending: staged.lastTick < 0 ? staged.changes : null,",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/pipeline.ts", "sim/versioned/seeds", [
     {
       id: "VP06",
       title: "the changes of an entry expire before it is applied",
-      find: "this.pending.applied += count;",
-      replace: "this.pending.applied += count + 1;",
+      find: "this.#appliedTick += count;",
+      replace: "this.#appliedTick += count + 1;",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/entry-writer.ts", "sim/versioned/seeds", [
     {
       id: "BT16",
       title: "a command's changes reach the leader's state before they are committed",
-      find: "pipeline.stage(command.changes, command.steps);",
-      replace: `for (const change of command.changes) applied.tree.apply(change);
-pipeline.stage([], command.steps);`,
+      find: "}\npipeline.stage(command);",
+      replace:
+        "}\nfor (const change of command.changes) this.#parts.applied.cellOf(undefined)?.tree.apply(change);\npipeline.stage({ ...command, changes: [] });",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/drafts/pending-tree.ts", "machine/pending-tree", [
@@ -201,20 +199,20 @@ pipeline.stage([], command.steps);`,
     {
       id: "VD14",
       title: "commands run on the old state after the migration has failed",
-      find: 'return responding(own, encodeRefusal("migrationFailed", failure));',
-      replace: "return running(own);",
+      find: 'return responding(encodeRefusal("migrationFailed", failure));',
+      replace: "return running([]);",
       caughtBy: { file: "machine/deploys" },
     },
     {
       id: "VP11",
       title: "a version changes while commands are unapplied",
-      find: "=== true && !this.#mayChangeVersion() &&",
-      replace: "=== true &&",
+      find: "return this.isChangingVersion() || this.#dueRecord()",
+      replace: "return this.#dueRecord()",
       caughtBy: { file: "machine/pipeline" },
     },
   ]),
   ...bugsIn(
-    "packages/raft/src/machine/versioned/machine.ts",
+    "packages/raft/src/machine/versioned/base-machine.ts",
     { file: "machine/versioned", test: "code that is one version older than the state" },
     [
       {
@@ -297,24 +295,22 @@ pipeline.stage([], command.steps);`,
     {
       id: "VM11",
       title: "a timer stays pending after it has fired",
-      find: '[{ kind: "remove", backlog: "timers", id }], PLAIN_SLOT)',
-      replace: "[], PLAIN_SLOT)",
+      find: 'staged, [{ kind: "remove", backlog: "timers", id }]);',
+      replace: "staged, []);",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/machine.ts", "sim/versioned/seeds", [
     {
       id: "VM12",
       title: "restoring a snapshot loses the timers",
-      find: `    this.timers = reader.timers;
-`,
-      replace: "",
+      find: "this.cell = reader.cell;",
+      replace: "this.cell = reader.cell;\nthis.cell.timers.clear();",
     },
     {
       id: "VM13",
       title: "restoring a snapshot loses the undelivered events",
-      find: `    this.events = reader.events;
-`,
-      replace: "",
+      find: "this.cell = reader.cell;",
+      replace: "this.cell = reader.cell;\nthis.cell.events.clear();",
     },
   ]),
   ...bugsIn(
@@ -339,8 +335,8 @@ pipeline.stage([], command.steps);`,
     {
       id: "VL08",
       title: "an event's key changes on a retry",
-      find: "const key = keyOf(event);",
-      replace: "const key = keyOf({ ...event, stamp: event.stamp + attempt - 1 });",
+      find: "[nameOf(event), keyOf(event)];",
+      replace: "[nameOf(event), keyOf(event).repeat(attempt)];",
       caughtBy: { file: "machine/events" },
     },
   ]),
