@@ -11,6 +11,7 @@ const NAMES = [...HOSTS, "d"] as const;
 const WATCHED = { ...SHOP, watchesTurns: true };
 const WITHIN_MS = 3_600_000;
 const MAX_REMINDERS = 1_000_000;
+const CREATORS_PER_HOST = 1000;
 const RATE_MS = 10_000;
 /** The garbage collector returns memory to the system only after some seconds. */
 const IDLE_MS = 10_000;
@@ -89,9 +90,9 @@ async function operate(column: Column, members: Members, start: Start, backup: s
     await Promise.all(HOSTS.map((name) => start(name, { version })));
     await members.a.call("readShards");
   };
+  await column.time("Restart of all hosts", members, () => stop().then(() => open(1)));
   await column.underLoad("Backup", members, () => members.a.call("backUp", backup));
   await column.underLoad("Purge", members, () => members.a.call("purge"));
-  await column.time("Restart of all hosts", members, () => stop().then(() => open(1)));
   await stop().then(() => open(2));
   await column.underLoad("Migration of every cart", members, () =>
     waitFor("the migration", async () => (await members.a.call("totals")).outdated === 0),
@@ -108,9 +109,8 @@ async function columnOf(directory: string, carts: number, perSecond: number): Pr
   try {
     await withCluster(directory, NAMES, { ...WATCHED, initialHosts: HOSTS.length }, async (members, start) => {
       const empty = await memoryOf(members);
-      await column.time("Creation through commands", members, () =>
-        fill(members, { from: 0, to: carts, callers: CALLERS_PER_HOST }),
-      );
+      const micros = await fill(members, { from: 0, to: carts, callers: CREATORS_PER_HOST });
+      column.set("CPU time of a creation, on all hosts", `${count(micros)} µs`);
       column.set("Resident memory for each idle cart and host", `${count(((await memoryOf(members)) - empty) / carts)} bytes`);
       const rate = await updateRate(members, carts, RATE_MS);
       column.set("Commands to random carts", `${count(rate)} per second`);

@@ -1,6 +1,6 @@
 /** The methods of member.ts for a shop with many carts. They also run on release 0.14.0. shards.ts and large-shop.ts drive them. */
 import { randomUUID } from "node:crypto";
-import { defineMachine, type RaftHost, type StateMachine } from "@quorate/raft";
+import { defineMachine, RaftError, type RaftHost, type StateMachine } from "@quorate/raft";
 import { RoutedWrites } from "./routed-writes.js";
 
 const MONTH_MS = 30 * 86_400_000;
@@ -14,6 +14,7 @@ const cartOf = (version: number) =>
     migrations: version === 1 ? {} : { 2: (state) => ({ ...state, owner: state.owner.toUpperCase() }) },
     commands: {
       fill(state, owner: string) {
+        if (state.owner !== "") return;
         state.owner = owner;
         state.items.push({ sku: "sku-000417", count: 2, cents: 1299 });
         this.after(MONTH_MS, "expire");
@@ -67,11 +68,19 @@ async function forEach({ from, to, callers }: Share, call: (name: string) => Pro
 
 export function shopMethods(hostOf: () => ShopHost) {
   const cart = (name: string) => hostOf().objects.cart(name, PATIENT);
+  /** Ten million take long enough for a leader to change. The command may be repeated. */
+  const fill = (name: string): Promise<unknown> =>
+    cart(name)
+      .fill(`${name}@example.com`)
+      .catch((error: unknown) => {
+        if (!(error instanceof RaftError) || (error.retry !== "now" && error.outcome !== "unknown")) throw error;
+        return fill(name);
+      });
   let [passed, stopRelays] = [0, async (): Promise<void> => undefined];
   let writes: RoutedWrites | null = null;
 
   return {
-    fillCarts: (share: Share) => forEach(share, (name) => cart(name).fill(`${name}@example.com`)),
+    fillCarts: (share: Share) => forEach(share, fill),
     remindCarts: (share: Share, time: number) => forEach(share, (name) => cart(name).remindAt(time)),
     /** How many of these carts have not been reminded exactly once. */
     async countMisses(share: Share) {
