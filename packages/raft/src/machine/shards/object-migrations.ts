@@ -9,7 +9,8 @@
  */
 import { type PathRecord, pendingMigration } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
-import { NO_LIMIT, type Stopwatch } from "../../runtime/api/time-limit.js";
+import type { Stopwatch } from "../../runtime/api/time-limit.js";
+import { saveBuiltIns } from "../drafts/built-ins.js";
 import type { Applied } from "../versioned/applied.js";
 import type { Cell } from "../versioned/cell.js";
 import { BUSY, type CommandBatch } from "../versioned/command-batch.js";
@@ -20,7 +21,7 @@ import { describeFailure } from "../versioned/location.js";
 import { HeapShortage } from "../versioned/migration-budget.js";
 import type { StagedCell } from "../versioned/staged-cell.js";
 import type { Step } from "../versioned/steps.js";
-import { budgetOf, copyOf, isSmall, migrate, type Rewrite, stepsOf } from "./object-rewrite.js";
+import { budgetOf, copyOf, isSmall, migrate, type Rewrite, type Slice, stepsOf } from "./object-rewrite.js";
 import type { ObjectStore } from "./object-store.js";
 import { isDestroyedAt, nameAt, versionAt } from "./record.js";
 
@@ -81,7 +82,7 @@ export class ObjectMigrations {
   readonly #applied: AppliedShard;
   #latest = new Progress(0, false);
   #job: Job | null = null;
-  #stopwatch = NO_LIMIT;
+  #slice!: Slice;
 
   constructor(leader: Leader<AppliedShard>) {
     this.#leader = leader;
@@ -132,6 +133,11 @@ export class ObjectMigrations {
     return this.#job !== null || ((wanted.size > 0 || pass !== null || needsPass) && this.#applied.lowestVersion < version);
   }
 
+  /** Whether a call is waiting for that work. */
+  get isAwaited(): boolean {
+    return this.#job !== null || this.#progress.wanted.size > 0;
+  }
+
   /** Returns null if code may run on the object. Otherwise, it may return the steps that migrate the object. */
   admit(staged: StagedCell, stopwatch: Stopwatch): readonly Step[] | Failure | null {
     if (pendingMigration(this.#applied) === null && !this.#applied.isBehind(staged.base)) return null;
@@ -143,7 +149,7 @@ export class ObjectMigrations {
     // The migration reads the applied cell.
     if (!staged.isIdle) return BUSY;
     if (!isSmall(staged.base)) return this.want(object);
-    this.#stopwatch = stopwatch;
+    this.#slice = { stopwatch, restoreBuiltIns: saveBuiltIns() };
     try {
       const steps = [...this.#migration(staged.base, false)].filter((step) => step !== null);
       return steps.length === 1 ? steps : progress.isTrial ? BUSY : this.want(object);
@@ -187,10 +193,17 @@ export class ObjectMigrations {
     return BUSY;
   }
 
-  /** Does one step of the background work, under the batch's stopwatch. Returns false if there is no more. */
-  step(batch: CommandBatch): boolean {
-    if (!this.hasWork) return false;
-    this.#stopwatch = batch.stopwatch;
+  /** Returns a function for one slice. It does a step of the background work, and returns false if there is no more. */
+  slice(batch: CommandBatch): () => boolean {
+    // This costs as much as a small migration, and none of the program's other code runs during a slice.
+    const restoreBuiltIns = saveBuiltIns();
+    return () => {
+      this.#slice = { stopwatch: batch.stopwatch, restoreBuiltIns };
+      return this.hasWork && this.#step(batch);
+    };
+  }
+
+  #step(batch: CommandBatch): boolean {
     if (this.#job !== null) return this.#advance(batch, this.#job);
     const progress = this.#progress;
     const [wanted] = progress.wanted;
@@ -267,7 +280,7 @@ export class ObjectMigrations {
       context,
       record: header.record?.version === this.#progress.version ? fields.formerRecord : header.record,
       rulesOf: (version) => this.#leader.rulesOfMigration(version),
-      stopwatch: () => this.#stopwatch,
+      slice: () => this.#slice,
       budget: isLarge ? budgetOf(definition, context) : null,
     };
   }
@@ -295,7 +308,7 @@ export class ObjectMigrations {
     const reason = error instanceof HeapShortage ? error.message : `${describeFailure(error)}. Deploy a fixed migration`;
     const message = `the migration of the object ${shown(object)} to version ${this.#progress.version} failed and changed nothing: ${reason}`;
     const { overruns } = this.#applied;
-    if (this.#stopwatch.overrun !== null && overruns.size < MAX_REMEMBERED) overruns.set(object, message);
+    if (this.#slice.stopwatch.overrun !== null && overruns.size < MAX_REMEMBERED) overruns.set(object, message);
     this.#leader.failed("", message);
     return this.#fail(object, message);
   }

@@ -13,14 +13,20 @@ import { objectRecords } from "../versioned/snapshot.js";
 import type { Step } from "../versioned/steps.js";
 import { MAX_RECORD_BYTES, pack } from "./record.js";
 
+export interface Slice {
+  readonly stopwatch: Stopwatch;
+  /** A result of `saveBuiltIns`. */
+  readonly restoreBuiltIns: () => boolean;
+}
+
 export interface Rewrite {
   readonly definition: VersionedDefinition;
   readonly context: LeaderContext;
   /** The key paths of the old version. */
   readonly record: PathRecord | undefined;
   readonly rulesOf: (version: number) => ScopeRules;
-  /** The stopwatch of the step that is running. */
-  readonly stopwatch: () => Stopwatch;
+  /** The one that is running. */
+  readonly slice: () => Slice;
   /** Null for a small object, whose copies cannot fill the heap. */
   readonly budget: MigrationBudget | null;
 }
@@ -51,7 +57,7 @@ export function copyOf(cell: Cell, keyTime?: number): Cell {
 /** Runs the migrations after version `from` on a cell that nothing else refers to. Throws if one fails. */
 export function* migrate(rewrite: Rewrite, cell: Cell, from: number, to: number): Generator<null, void> {
   const { definition, record, budget } = rewrite;
-  const limited = (call: (stopwatch: Stopwatch) => void): void => call(rewrite.stopwatch());
+  const limited = (call: (stopwatch: Stopwatch) => void): void => call(rewrite.slice().stopwatch);
   for (let version = from + 1; version <= to; version += 1) {
     if (!definition.versioning.migrations.has(version) || !cell.hasState) continue;
     const onCopied = budget === null ? undefined : yield* budget.plan(cell.tree, "writable");
@@ -63,6 +69,7 @@ export function* migrate(rewrite: Rewrite, cell: Cell, from: number, to: number)
       limited,
       onCopied,
       needsChanges: false,
+      saveBuiltIns: () => rewrite.slice().restoreBuiltIns,
     });
     cell.tree = tree;
     cell.apply(steps, 0);

@@ -16,6 +16,8 @@ export class ShardLeader extends Leader<AppliedShard> {
   readonly gate: ObjectGate;
   readonly #migrations: ObjectMigrations;
   readonly #timers: ShardTimers;
+  /** A backlog that has filled a slice pauses until this time. */
+  readonly #resumeAt = { timers: 0, migrations: 0 };
 
   constructor(applied: AppliedShard, context: LeaderContext) {
     super(applied, context);
@@ -46,15 +48,39 @@ export class ShardLeader extends Leader<AppliedShard> {
   // ---- Own work ----
 
   protected workMs(): number {
-    if (this.#migrations.hasWork) return 0;
-    return pendingMigration(this.applied) === null ? this.#timers.idleMs(Date.now()) : Number.POSITIVE_INFINITY;
+    return Math.min(this.#timersMs(), this.#migrationsMs());
+  }
+
+  #timersMs(): number {
+    if (pendingMigration(this.applied) !== null) return Number.POSITIVE_INFINITY;
+    return Math.max(this.#timers.idleMs(Date.now()), this.#resumeAt.timers - this.#now());
+  }
+
+  #migrationsMs(): number {
+    if (!this.#migrations.hasWork) return Number.POSITIVE_INFINITY;
+    return this.#migrations.isAwaited ? 0 : this.#resumeAt.migrations - this.#now();
+  }
+
+  #now(): number {
+    return this.context.now?.() ?? Date.now();
   }
 
   protected *work(batch: CommandBatch): Generator<Uint8Array | null, void> {
     const now = Date.now();
-    if (pendingMigration(this.applied) === null && this.#timers.idleMs(now) <= 0)
-      yield* this.inSlice(batch, () => this.#timers.step(batch, now));
-    if (this.#migrations.hasWork) yield* this.inSlice(batch, () => this.#migrations.step(batch));
+    if (this.#timersMs() <= 0) yield* this.#paced("timers", batch, () => this.#timers.step(batch, now));
+    if (this.#migrationsMs() <= 0) yield* this.#paced("migrations", batch, this.#migrations.slice(batch));
+  }
+
+  *#paced(backlog: "timers" | "migrations", batch: CommandBatch, step: () => boolean): Generator<Uint8Array | null, void> {
+    const start = this.#now();
+    let hasMore = false as boolean;
+    const entries = this.inSlice(batch, () => {
+      hasMore = step();
+      return hasMore;
+    });
+    const end = this.#now();
+    if (hasMore) this.#resumeAt[backlog] = end + (this.context.slices?.pauseMs?.(end - start) ?? 0);
+    yield* entries;
   }
 
   #prepareForTimer(batch: CommandBatch, staged: StagedCell): "ready" | "busy" | "failed" {
@@ -83,7 +109,7 @@ export class ShardLeader extends Leader<AppliedShard> {
     const { applied } = this;
     const { header, definition, code, objects } = applied;
     const pending = pendingMigration(applied);
-    if (pending !== null && !this.#migrations.isProven) return yield* this.inSlice(batch, () => this.#migrations.step(batch));
+    if (pending !== null && !this.#migrations.isProven) return yield* this.inSlice(batch, this.#migrations.slice(batch));
     const isEmpty = objects.versions.size === 0;
     // The steps that this code lacks were needed only by objects that are gone.
     const next = Math.max(pending ?? header.version + 1, isEmpty ? definition.versioning.oldest : 0);

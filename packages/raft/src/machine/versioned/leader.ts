@@ -173,12 +173,12 @@ export abstract class Leader<Machine extends Applied> implements MachineLeader, 
   }
 
   /** Each kind of own work gets one slice of a batch, so that it cannot keep the commands waiting. `step` returns false when it is done. */
-  protected *inSlice(batch: CommandBatch, step: () => boolean): Generator<Uint8Array | null, void> {
+  protected inSlice(batch: CommandBatch, step: () => boolean): readonly (Uint8Array | null)[] {
     const before = batch.bytes;
     let count = 0;
     batch.slice(() => step() && ++count < OWN_COMMANDS && batch.bytes - before < OWN_BYTES);
     // Even without entries, the node must get the chance to pause before it runs the commands.
-    yield* [...batch.take().entries, null];
+    return [...batch.take().entries, null];
   }
 
   closingEntry(isAhead: boolean): Uint8Array | null {

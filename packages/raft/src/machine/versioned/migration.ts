@@ -41,6 +41,7 @@ export interface Migrator {
   readonly onCopied?: SliceListener | undefined;
   /** False if the whole state is going to be logged anyway. */
   readonly needsChanges?: boolean;
+  readonly saveBuiltIns?: typeof saveBuiltIns;
 }
 
 export interface Migrated {
@@ -76,9 +77,10 @@ function* runMigration(
   migrator: Migrator,
 ): Generator<null, Omit<Migrated, "steps">> {
   const root = yield* writableCopy(codec, tree, migrator.onCopied);
-  const result = withoutPollution(() => migrate(root));
+  const result = withoutPollution((migrator.saveBuiltIns ?? saveBuiltIns)(), () => migrate(root));
   const migrated = isNewState(result, root) ? localized(result as object) : root;
-  const found = yield* differences(codec, tree.root, root);
+  const isCompared = migrator.needsChanges !== false || (isObject(result) && result !== root);
+  const found = isCompared ? yield* differences(codec, tree.root, root) : null;
   const expected = decode(codec, initial) as object;
   const isLast = !versioning.migrations.keys().some((each) => each > migrator.version && each <= versioning.initialVersion);
   // Arrow functions return values by accident, as in `(state) => state.list.map(update)`, and that must not replace the state.
@@ -144,8 +146,7 @@ export function* writableCopy(codec: MachineCodec, tree: StateTree, onSlice?: Sl
   return root;
 }
 
-function withoutPollution(migrate: () => unknown): unknown {
-  const restoreBuiltIns = saveBuiltIns();
+function withoutPollution(restoreBuiltIns: () => boolean, migrate: () => unknown): unknown {
   let result: unknown;
   try {
     result = migrate();

@@ -1,10 +1,12 @@
 /**
- * Shares a process's thread between user code and Raft. Commands, timers, migrations and queries all run in slices, by three rules:
+ * Shares a process's thread between user code and Raft. Commands, timers, migrations and queries all run in slices, by four rules:
  *
  * 1. A slice starts no further piece of work after 10 ms.
  * 2. A piece that exceeds its time limit gets an error when it next uses the state (stopwatch.ts). One that never does blocks
  *    the process, because terminating it would skip its `finally` blocks and leave libraries half updated.
  * 3. After slices have taken half a heartbeat interval in total, none starts until the timers that are due have run.
+ * 4. The backlogs of all shards, such as a migration of their objects, take turns, and get half of the time. Otherwise, each step of a
+ *    command would wait for a slice of every shard.
  *
  * However many slow pieces are waiting, only one of them therefore delays a heartbeat. After a piece has been stopped, other
  * queries run before further calls of the same query, and the due timers of other commands before those of the same command.
@@ -31,6 +33,8 @@ export class TimeSlices {
   readonly #scheduler: Pick<Clock, "setImmediate" | "setTimer">;
   readonly #budget: Micros;
   #used: Micros = 0;
+  /** When the turn after the latest slice of a backlog starts. */
+  #backlogsUntil: Micros = 0;
   readonly #waiting = new Set<() => void>();
   /** Callers are identified by their `wake` functions. */
   #lastAdmitted: (() => void) | null = null;
@@ -63,6 +67,13 @@ export class TimeSlices {
     } finally {
       this.#charge(this.#clock.now() - start);
     }
+  }
+
+  /** How long a backlog must pause after a slice that took this time. */
+  pauseAfter(worked: Micros): Micros {
+    const now = this.#clock.now();
+    this.#backlogsUntil = Math.max(this.#backlogsUntil, now - worked) + 2 * worked;
+    return this.#backlogsUntil - now;
   }
 
   #runLimited(start: Micros, limitMs: number, step: (stopwatch: Stopwatch) => boolean): Overrun | null {
