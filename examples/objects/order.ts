@@ -10,9 +10,11 @@ export interface Order {
   status: "pending" | "paid" | "out of stock" | "declined";
 }
 
+const initial: Order = { buyer: "", item: "", status: "pending" };
+
 export const order = defineMachine({
   version: 1,
-  initial: { buyer: "", item: "", status: "pending" } as Order,
+  initial,
   events: {} as { reserve: Order; charge: Order & { price: number }; release: Order; changed: Order },
   commands: {
     place(state, buyer: string, item: string): void {

@@ -125,6 +125,7 @@ test("a blocked object is found and explained through any host, until it is rele
   expect(await run(`group list --stuck --data a ${PATIENT}`)).toBe("0 no failing event or timer was found");
   await a.objects.org("fine", patient).open("once");
   await a.objects.org("acme", patient).open("twice");
+  await a.objects.org("acme", patient).open("behind");
   await a.objects.tally(ODD, patient).arm();
 
   const applied = expect.stringContaining("has already applied this message");
@@ -146,7 +147,10 @@ test("a blocked object is found and explained through any host, until it is rele
   expect((listed + shown + status).replaceAll("\n", "")).not.toMatch(/[\p{Cc}\p{Bidi_Control}]/u);
   expect(await run(`status --group org/acme --data a ${PATIENT}`)).toMatch(/is not a group: .*--group \/org\/[01]\/2/);
 
-  expect(await a.objects.org.admin("acme", patient).dropEvent(1)).toBe(true);
+  const admin = a.objects.org.admin("acme", patient);
+  expect(await admin.events()).toHaveLength(2);
+  expect(await admin.dropEvent(1)).toBe(true);
+  await expect.poll(() => admin.events(), { timeout: GENEROUS_MS }).toEqual([]);
   expect(await json("group list org/ --stuck --data b")).toMatchObject({ stuck: [] });
 }, 120_000);
 

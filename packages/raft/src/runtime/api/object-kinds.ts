@@ -61,7 +61,7 @@ export function readShardCounts(given: unknown, kinds: ReadonlyMap<string, KindH
   if (given !== undefined && given !== null && !isRecord(given))
     throw invalidValue("shards", given, "it must have a number for some kinds, as in { cart: 64 }");
   const counts = new Map(Array.from(kinds.keys(), (kind) => [kind, DEFAULT_SHARDS]));
-  for (const [kind, count] of Object.entries(given ?? {}) as [string, unknown][]) {
+  for (const [kind, count] of Object.entries<unknown>(given ?? {})) {
     if (!kinds.has(kind))
       throw invalid(`shards has the kind ${shown(kind)}, but objects does not: correct the name, or remove it`, {
         option: "shards",

@@ -184,7 +184,8 @@ export async function removeByName(
       (await reading(host, name, options, (groups) => ({ kind: groups.find(name)?.kind }))).kind !== undefined
     )
       throw invalid(`${shown(name)} is a shard, and removing it deletes all its objects: to do that, pass force`);
-    return void (await promised<Removed>(host.root, signal, (settle) => host.remove(name, { timeoutMs, force }, settle)));
+    await promised<Removed>(host.root, signal, (settle) => host.remove(name, { timeoutMs, force }, settle));
+    return;
   }
   await removeFromShard(host, found.object, options).catch((error: unknown) => {
     throw isMissing(error) ? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }) : error;
