@@ -78,7 +78,7 @@ function parse(text: string): Map<string, number> {
       series.set(key, Number(line.slice(line.lastIndexOf(" "))));
     }
   }
-  const guide = readFileSync(new URL("../../../../docs/reference/metrics.md", import.meta.url), "utf8");
+  const guide = readFileSync(new URL("../../../../docs/guides/monitoring.md", import.meta.url), "utf8");
   expect([...names].filter((name) => !guide.includes(`\`${name.slice("quorate_raft_".length)}\``))).toEqual([]);
   return series;
 }
@@ -317,5 +317,5 @@ describe("failed", () => {
 test("the alerting rules use only documented metrics", () => {
   const read = (path: string) => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8");
   const used = read("examples/deploy/raft-alerts.yaml").match(/(?<=quorate_raft_)\w+/g);
-  expect(used?.filter((name) => !read("docs/reference/metrics.md").includes(`\`${name}\``))).toEqual([]);
+  expect(used?.filter((name) => !read("docs/guides/monitoring.md").includes(`\`${name}\``))).toEqual([]);
 });

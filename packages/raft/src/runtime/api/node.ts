@@ -516,7 +516,7 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
   purge(options?: PurgeOptions): Promise<PurgeResult>;
   status(): NodeStatus;
   /**
-   * The node's metrics in Prometheus's text format. See docs/reference/metrics.md.
+   * The node's metrics in Prometheus's text format. See docs/guides/monitoring.md.
    *
    * ```ts
    * app.get("/metrics", (_request, response) => response.type("text/plain").send(node.metrics()));

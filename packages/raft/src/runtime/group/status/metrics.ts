@@ -1,4 +1,4 @@
-/** A node's Prometheus metrics, which docs/reference/metrics.md lists. They are computed on request, from its status. */
+/** A node's Prometheus metrics, which docs/guides/monitoring.md lists. They are computed on request, from its status. */
 import type { NodeEvent, NodeStatus, PeerStatus } from "../../api/node.js";
 import { exposition, type Labels, type Metric } from "../../prometheus.js";
 import type { CommandCounts } from "../proposals/command-meters.js";

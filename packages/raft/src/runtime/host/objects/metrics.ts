@@ -1,4 +1,4 @@
-/** The metrics of the objects in a host's shards, which docs/reference/metrics.md lists. */
+/** The metrics of the objects in a host's shards, which docs/guides/monitoring.md lists. */
 import { exposition, type Metric } from "../../prometheus.js";
 import type { KindUsage, ObjectMemory } from "./object-memory.js";
 

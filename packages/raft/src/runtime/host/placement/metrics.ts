@@ -1,4 +1,4 @@
-/** The metrics of placement, which docs/reference/metrics.md lists. Each host reports the whole cluster, as it last heard of it. */
+/** The metrics of placement, which docs/guides/monitoring.md lists. Each host reports the whole cluster, as it last heard of it. */
 import { exposition, type Metric } from "../../prometheus.js";
 import type { PlacementStatus } from "./status.js";
 
