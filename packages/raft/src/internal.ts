@@ -6,7 +6,7 @@ export { matchAcrossCopies } from "./core/error-identity.js";
 export { isRecord, nearestName } from "./core/option-names.js";
 export { defaultCodec } from "./machine/values/codec.js";
 export { describeCommands } from "./machine/versioned/describe-entry.js";
-export { AS_IS_FILE, checkClusterBackup, publishFile, sampleData } from "./offline.js";
+export { AS_IS_FILE, checkClusterBackup, isConsistentBackup, publishFile, sampleData } from "./offline.js";
 // The main entry point also loads `defineMachine`, which a server does not need.
 export { openRaftNode } from "./open.js";
 export { MAX_CONTROL_CONNECTIONS } from "./platform/control/control-socket.js";

@@ -2,14 +2,18 @@
  * Promise-based wrappers that run the tools in runtime/offline on the local file system. The tools lock the data directory, so
  * they cannot run while a node is using it.
  */
+import { stat } from "node:fs/promises";
 import { EMPTY_BYTES } from "./core/types.js";
 import { checkBackupTarget } from "./platform/disk/paths.js";
 import { createClock, createDisk, createRandom, locateFile } from "./platform/index.js";
+import { invalid, invalidValue } from "./runtime/api/given-options.js";
 import { checkFactory } from "./runtime/api/machine-factory.js";
+import { KIND, type ObjectKinds } from "./runtime/api/object-kinds.js";
 import { BOOLEAN, FUNCTION, numberFrom, objectOf, readOption, readOptions, STRING } from "./runtime/api/option-rules.js";
 import { promisedTask } from "./runtime/facade/promised.js";
 import type { BackupSummary } from "./runtime/group/snapshots/backup-file.js";
 import { type BackupProgress, readManifest, verifyGroups } from "./runtime/host/backups/manifest.js";
+import { objectNamed } from "./runtime/host/list/object-names.js";
 import type { Disk, StateMachine } from "./runtime/index.js";
 import { publish } from "./runtime/log/new-file.js";
 import { replaceFile } from "./runtime/log/replace-file.js";
@@ -28,6 +32,7 @@ import {
   importState,
   loadBackup as loadFromBackup,
   loadDirectory as loadFromDirectory,
+  loadObject,
 } from "./runtime/offline/migrate.js";
 import { type OfflineProgress, withProgress } from "./runtime/offline/progress.js";
 import {
@@ -176,14 +181,26 @@ export async function checkBackup(file: string, options: ProgressOptions = {}): 
   return promisedTask(() => readBackup(observed(disk, options), name));
 }
 
+/** @internal Whether the directory that `host.backup` has written is a consistent cut. Null if its manifest cannot be read. */
+export async function isConsistentBackup(directory: string): Promise<boolean | null> {
+  return (await promisedTask(() => readManifest(createDisk(directory))).catch(() => null))?.consistent ?? null;
+}
+
 /** @internal Verifies the directory that `host.backup` has written. Rejects with a `Refusal` if its manifest is not intact. */
 export function checkClusterBackup(directory: string, onProgress: (progress: BackupProgress) => void) {
   const disk = createDisk(directory);
   return promisedTask(function* () {
     const manifest = yield* readManifest(disk);
-    const { cluster: clusterId, takenAt, groups } = manifest;
+    const { cluster: clusterId, takenAt, groups, consistent } = manifest;
     const failures = yield* verifyGroups(disk, manifest, onProgress);
-    return { clusterId, takenAt, groups: groups.length, bytes: groups.reduce((sum, { bytes }) => sum + bytes, 0), failures };
+    return {
+      clusterId,
+      takenAt,
+      consistent,
+      groups: groups.length,
+      bytes: groups.reduce((sum, { bytes }) => sum + bytes, 0),
+      failures,
+    };
   });
 }
 
@@ -241,17 +258,30 @@ export async function importDirectory(
   return promisedTask(() => importState(target, ports, member, () => awaited(load), options.onProgress));
 }
 
-/** Replays a backup into a new in-memory state machine. */
+/**
+ * Replays a backup into a new in-memory state machine, whose state has the backup's version. It fires no timer and handles no event.
+ * With `object`, it loads that object from the directory of `host.backup`, or from the file of the object's shard or group.
+ *
+ * ```ts
+ * const { state } = await loadBackup("backups/monday", counter, { object: "counter/acme" });
+ * ```
+ */
 export async function loadBackup<Machine extends StateMachine>(
   file: string,
   stateMachine: () => Machine,
-  options: ProgressOptions = {},
+  options: { readonly object?: string | undefined } & ProgressOptions = {},
 ): Promise<Machine> {
   checkPaths({ file });
   checkFactory(stateMachine);
-  options = readOptions("loadBackup", PROGRESS, options);
+  options = readOptions("loadBackup", { ...PROGRESS, object: STRING }, options);
   const { disk, name } = locateFile(file);
-  return promisedTask(() => loadFromBackup(observed(disk, options), name, stateMachine));
+  if (options.object === undefined) return promisedTask(() => loadFromBackup(observed(disk, options), name, stateMachine));
+  const [object, hooks] = [objectNamed(options.object), (stateMachine as Partial<ObjectKinds[string]>)[KIND]];
+  if (object === null) throw invalidValue("object", options.object, 'it must be a kind and a name, such as "cart/ada"');
+  if (hooks === undefined) throw invalid("with the option object, stateMachine must be the kind's result of defineMachine");
+  const isDirectory = (await stat(file).catch(() => null))?.isDirectory() === true;
+  const [source, path] = isDirectory ? [createDisk(file), null] : [disk, name];
+  return (await promisedTask(() => loadObject(observed(source, options), path, hooks, object))) as Machine;
 }
 
 /** Replays what `backUpDirectory` would save into a new in-memory state machine. */

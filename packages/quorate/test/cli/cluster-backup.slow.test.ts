@@ -1,7 +1,7 @@
 /** `quorate backup`, `restore` and `group restore` on running hosts with objects. */
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { defineMachine, openRaftHost, writeBackupFile } from "@quorate/raft";
+import { defineMachine, loadBackup, openRaftHost } from "@quorate/raft";
 import { CLI, freePorts, GENEROUS_MS, Processes, until } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 
@@ -34,7 +34,13 @@ const user = defineMachine({
 async function openHosts(names: string) {
   const [folder, ports] = [processes.folder(), await freePorts(names.length)];
   const cluster = Array.from(names, (name, index) => ({ name, address: `127.0.0.1:${ports[index]}` }));
-  const common = { cluster, objects: { org, user }, placement: { replicas: 3 }, logger: { info() {}, warn() {}, error() {} } };
+  const common = {
+    cluster,
+    objects: { org, user },
+    shards: { org: 1, user: 4 },
+    placement: { replicas: 3 },
+    logger: { info() {}, warn() {}, error() {} },
+  };
   const open = async (id: string) => {
     const host = await openRaftHost({ ...common, id, directory: join(folder, id) });
     onTestFinished(() => host.close({ handOver: false }));
@@ -56,13 +62,14 @@ test("handlers that run during a restore find every object, and create none empt
   for (const name of users) await old.host.objects.user(name, PATIENT).deliver("saved");
   for (const name of users) await old.host.objects.org("acme", PATIENT).note(name);
   await old.host.objects.org("gone", PATIENT).close();
-  expect(await quorate("backup", old.data, backup)).toMatch(/^0: .*saved 32 groups/);
+  expect(await quorate("backup", old.data, backup)).toMatch(/^0: [^\n]*saved 5 groups, [\d.]+ \w+$/);
+  expect(await quorate("backup", "--local", old.data, `${backup}-local`)).toMatch(/^0: .*is not a consistent cut/s);
   expect(await quorate("backup", old.data, backup)).toMatch(/^1: .*already contains a backup/);
   expect(await quorate("backup", old.data, backup, "--keep", "3")).toMatch(/^2: .*cannot use --keep/);
-  expect(await quorate("backup", "--check", backup)).toMatch(/^0: .*intact, 32 groups/);
+  expect(await quorate("backup", "--check", backup)).toMatch(/^0: .*intact, 5 groups/);
   expect(await quorate("restore", backup, "--data", join(backup, "none"))).toMatch(/^1: .*no host is running/);
   expect(await quorate("restore", backup, "--data", old.data, "--leases")).toMatch(/^2: .*--leases does not apply/);
-  expect(await quorate("restore", backup, "--data", old.data)).toMatch(/^1: .*already has groups "org\/acme"/);
+  expect(await quorate("restore", backup, "--data", old.data)).toMatch(/^1: .*already has groups "\/org\/0\/1"/);
 
   const { hosts, host, data } = await openHosts("abcd");
   for (const { objects } of hosts)
@@ -70,7 +77,7 @@ test("handlers that run during a restore find every object, and create none empt
       noted: (name) => objects.user(name, PATIENT).deliver("noted"),
       closed: () => objects.org.remove("gone"),
     });
-  expect(await quorate("restore", backup, "--data", data)).toMatch(/^0: .*restored 32 groups.*the restore has opened/s);
+  expect(await quorate("restore", backup, "--data", data)).toMatch(/^0: .*restored 5 groups.*the restore has opened/s);
   const inboxOf = (name: string) => host.objects.user(name, PATIENT).inbox();
   for (const name of users) {
     await until(
@@ -83,14 +90,15 @@ test("handlers that run during a restore find every object, and create none empt
     async () => (await host.objects.org.list()).length === 1,
     () => "an object to remove itself",
   );
+  await host.removeGroup("/org/0/1", { force: true, ...PATIENT });
   expect(await quorate("restore", backup, "--data", data)).toMatch(
-    /^0: "org\/gone" has been removed.*an earlier run had restored 32/s,
+    /^0: "\/org\/0\/1" has been removed.*an earlier run had restored 5/s,
   );
   expect(await quorate("restore", "--cancel", "--data", data)).toMatch(/^0: no restore is in progress/);
 
   const [file = ""] = readdirSync(backup);
   rmSync(join(backup, file));
-  expect(await quorate("backup", "--check", backup)).toMatch(/^1: "\w+\/\w+": .* is missing.*lacks 1 group/s);
+  expect(await quorate("backup", "--check", backup)).toMatch(/^1: "[\w/]+": .* is missing.*is incomplete/s);
   expect(await quorate("restore", backup, "--data", data, "--json")).toMatch(/^1: \{"failures":\[\{"name":.*--force/s);
 });
 
@@ -100,13 +108,18 @@ test("an object is rolled back under traffic, and only from a backup of its kind
   await host.objects.user("ann", PATIENT).deliver("saved");
   await host.objects.org("acme", PATIENT).note("ann");
   await host.backup(backup);
-  await writeBackupFile(file, (host.group("user/ann") ?? expect.fail()).backup());
+  expect(await quorate("backup", data, file, "--group", "user/ann")).toMatch(/^0: /);
   await host.objects.user("ann", PATIENT).deliver("wrong");
+  for (const path of [backup, file])
+    expect((await loadBackup(path, user, { object: "user/ann" })).state).toEqual({ inbox: ["saved"] });
+  await expect(loadBackup(file, user)).rejects.toThrow("select one with the option object");
+  await expect(loadBackup(file, user, { object: "user/bob" })).rejects.toThrow('has no object "user/bob"');
+  await expect(loadBackup(file, user, { object: "ann" })).rejects.toThrow("a kind and a name");
 
   const restore = (...words: string[]) => quorate("group", "restore", ...words, "--data", data);
   expect(await restore("user/ann", backup)).toMatch(/^1: .*exists.*--replace/);
   expect(await restore("org/acme", file, "--replace")).toMatch(/^1: .*holds an object of the kind "user"/);
-  expect(await restore("user/bob", file)).toBe("0: user/bob has been restored, and runs on a, b, c");
+  expect(await restore("user/bob", file)).toMatch(/^1: .*has no object "user\/bob"/);
 
   const seen = new Set<string | undefined>();
   const traffic = new AbortController();
@@ -122,7 +135,7 @@ test("an object is rolled back under traffic, and only from a backup of its kind
   const results = [await restore("user/ann", backup, "--replace"), await restore("user/ann", file, "--replace")];
   traffic.abort();
   await Promise.all(clients);
-  expect(results).toEqual(Array(2).fill("0: user/ann has been restored, and runs on a, b, c"));
+  for (const result of results) expect(result).toMatch(/^0: user\/ann has been restored, and runs on a, b, c.*not rolled back/s);
   expect([...seen]).toEqual(["saved"]);
   expect(await host.objects.user("ann", PATIENT).inbox()).not.toContain("wrong");
 });

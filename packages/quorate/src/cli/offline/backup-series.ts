@@ -18,7 +18,7 @@ const seriesOf = (name: string): string | null => (SUFFIX.test(name) ? name.repl
 
 /**
  * The names sort by time. If the prefix is a directory, such as a mounted volume, the series belongs in it and not beside it.
- * A backup does not record its group, so only the name keeps one group's backups from displacing another's.
+ * Not every backup records its group, so only the name keeps one group's backups from displacing another's.
  */
 export async function nextInSeries(prefix: string, group?: string): Promise<string> {
   const isDirectory = prefix.endsWith("/") || (await stat(prefix).catch(() => null))?.isDirectory() === true;

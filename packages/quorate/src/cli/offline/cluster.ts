@@ -10,6 +10,7 @@ import {
   type ControlRequest,
   checkClusterBackup,
   type GroupsFailed,
+  isConsistentBackup,
   printable,
   type SocketMethods,
 } from "@quorate/raft/internal";
@@ -22,6 +23,9 @@ import { type OfflineHost, report } from "./host.js";
 import { megabytes, type ProgressDisplay, withProgress } from "./progress.js";
 
 type Command<Kind extends OfflineCommand["kind"]> = Extract<OfflineCommand, { readonly kind: Kind }>;
+
+const NO_CUT =
+  "is not a consistent cut: each group was saved at its own moment, so a restore can lose or repeat messages between groups";
 
 /** Whether a backup is meant for all groups of a running host. */
 export function isOfCluster({ directory, group }: Command<"backup">): boolean {
@@ -37,14 +41,16 @@ export async function backUpCluster(command: Command<"backup">, host: OfflineHos
   const request = { method: "backupCluster", args: [resolve(file)], options: { local } } as const;
   const result = await callHost(directory, request, "repeat the command", host);
   if ("failures" in result) return fail(command, result, host);
-  report(host, command, [`${file}: saved ${countOf(result.groups)}, ${megabytes(result.bytes)}`], { directory: file, ...result });
+  const facts = { directory: file, ...result, consistent: await noteIfNoCut(file, host) };
+  report(host, command, [`${file}: saved ${countOf(result.groups)}, ${megabytes(result.bytes)}`], facts);
   return 0;
 }
 
 export async function checkCluster(command: Command<"check">, host: OfflineHost): Promise<ExitCode> {
   const { file } = command;
   const { failures, ...facts } = await withProgress(host, (progress) => checkClusterBackup(file, shownOn(progress)));
-  if (failures.length > 0) return fail(command, { message: `${file} lacks ${countOf(failures.length)}`, failures }, host);
+  if (failures.length > 0) return fail(command, { message: `${file} is incomplete`, failures }, host);
+  await noteIfNoCut(file, host);
   const { groups, bytes, clusterId, takenAt } = facts;
   const line = `${file}: intact, ${countOf(groups)}, ${megabytes(bytes)}; from cluster ${clusterId}, taken ${takenAt}`;
   report(host, command, [printable(line)], { directory: file, ...facts });
@@ -56,6 +62,7 @@ export async function restoreCluster(command: Command<"restoreCluster">, host: O
   const request = { method: "restoreCluster", args: [resolve(file)], options: { force } } as const;
   const result = await callHost(directory, request, "repeat the command, through any host", host);
   if ("failures" in result) return fail(command, result, host);
+  await noteIfNoCut(file, host);
   const { groups, restored, removed, skipped } = result;
   const earlier = restored < groups ? `, of which an earlier run had restored ${groups - restored}` : "";
   const lines = [
@@ -78,8 +85,16 @@ export async function restoreGroup(command: Command<"restoreGroup">, host: Offli
   if (!existsSync(file)) throw new CommandFailure(`${file}: there is no such file or directory: check the path`);
   const request = { method: "restoreGroup", args: [group, resolve(file)], options: { replace, force } } as const;
   const result = await callHost(directory, request, "the group is either unchanged or restored", host);
+  host.inform("the other groups were not rolled back, so messages to and from this one since the backup may be lost or repeated");
   report(host, command, [printable(`${group} has been restored, and runs on ${result.voters.join(", ")}`)], { group, ...result });
   return 0;
+}
+
+/** Resolves with whether the backup is a consistent cut, or with null if only the host can read it. */
+async function noteIfNoCut(directory: string, host: OfflineHost): Promise<boolean | null> {
+  const isCut = await isConsistentBackup(directory);
+  if (isCut === false) host.inform(printable(`${directory} ${NO_CUT}`));
+  return isCut;
 }
 
 async function callHost<Method extends keyof SocketMethods>(

@@ -260,7 +260,7 @@ function addRestore(program: Command, take: Take): void {
     .option("--mark-compacted", MARK_OPTION)
     .option("--leases", LEASES_OPTION)
     .option("--election-ms <ms>", ELECTION_OPTION)
-    .option("--force", "for hosts: give up the groups that the backup lacks, or whose files are damaged")
+    .option("--force", "for hosts: accept an incomplete backup, and give up the groups that it lacks, or whose files are damaged")
     .option("--cancel", "for hosts: end a restore that has not finished, so that groups can be created again")
     .option("--json", JSON_OPTION)
     .action((file: string | undefined, args: RestoreArgs) => {
@@ -291,14 +291,18 @@ function addRestore(program: Command, take: Take): void {
 export function addGroupRestore(parent: Command, take: Take): void {
   parent
     .command("restore <group> <backup>")
-    .description("Restore one group into running hosts, from its backup file or from the backup directory of all groups.")
+    .description(
+      "Restore one group or object into running hosts, from its backup file or from the backup directory of all groups.",
+    )
     .requiredOption("--data <directory>", "the data directory of any running host")
-    .option("--replace", "roll an existing group back; its writes since the backup are lost")
-    .option("--force", "with --replace: do not wait for the old group to stop; only if its quorum is permanently lost")
+    .option("--replace", "roll an existing group or object back; its writes since the backup are lost")
+    .option(
+      "--force",
+      "restore timers and events under another name; with --replace, also do not wait for the old group, whose quorum must be permanently lost",
+    )
     .option("--json", JSON_OPTION)
     .action((group: string, file: string, args: Pick<RestoreArgs, "data" | "force" | "json"> & { readonly replace?: true }) => {
       const [replace, force] = [args.replace === true, args.force === true];
-      if (force && !replace) throw usage("--force only applies to a replacement: add --replace, or remove --force");
       return take({ kind: "restoreGroup", group, file, directory: args.data, replace, force, ...asJson(args) });
     });
 }

@@ -42,7 +42,8 @@ export async function download<T>(
       // A node has only Quorate's format. For any other, `openMember` reports the custom state machine.
       const node = wanted.format === "quorate" ? await progress.unlessInterrupted(NodeClient.find(connection, "grpc")) : null;
       // Only a member whose removal is not committed has a local backup, and the host checks that itself.
-      const location = node === null || local ? null : await progress.unlessInterrupted(node.whereElse(LOCATE_MS));
+      const location =
+        node === null || local ? null : await progress.unlessInterrupted(node.whereElse(LOCATE_MS).catch(nullIfNoGroup));
       if (location !== null) {
         failures.push(`${endpoint}: ${location}`);
         continue;
@@ -66,6 +67,12 @@ export async function download<T>(
     }
   }
   throw new CommandFailure(`${failures.join("; ")}; no ${wanted.product} was written`);
+}
+
+/** An object has no status, but can be backed up. For any other name, the backup itself reports the mistake. */
+function nullIfNoGroup(error: unknown): null {
+  if (error instanceof RaftError && error.code === "invalidArgument") return null;
+  throw error;
 }
 
 async function* chunksOf(blobs: AsyncIterator<Uint8Array>, progress: ProgressDisplay): AsyncGenerator<Chunk> {

@@ -35,6 +35,8 @@ export interface Received {
   readonly mayReplace: boolean;
   /** The ID with which it is being stored. */
   id: number | null;
+  /** A timer may destroy the object at once, so its absence proves nothing. */
+  isStored: boolean;
   failure: Failure | null;
 }
 
@@ -170,7 +172,7 @@ export class ObjectMigrations {
     const { received, header, definition } = this.#applied;
     const each = received.get(token);
     if (each === undefined) return { message: "the leader has changed, or has lost the object that it was sent: try again" };
-    if (each.failure !== null || (each.id === staged.base.id && staged.base.hasState)) return each.failure;
+    if (each.failure !== null || each.isStored) return each.failure;
     const { cell, mayReplace } = each;
     if (!mayReplace && (!staged.isMissing || staged.backlog.count("events") > 0))
       return {

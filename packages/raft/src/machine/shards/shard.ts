@@ -237,6 +237,7 @@ export class Shard extends BaseMachine implements AppliedShard, ShardPort {
   }
 
   #replaced(object: string): void {
+    for (const each of this.received.values()) each.isStored ||= each.cell.name === object && each.id === this.cellOf(object)?.id;
     this.#changed(object);
     this.onEvents?.(object);
   }
@@ -305,7 +306,7 @@ export class Shard extends BaseMachine implements AppliedShard, ShardPort {
       command: addressed(object, false, encodeBuiltIn({ kind: "restore", token })),
       push: (chunk, isLast) => {
         reader.push(new Uint8Array(chunk), isLast);
-        if (isLast) this.received.set(token, { cell: reader.cell, mayReplace, id: null, failure: null });
+        if (isLast) this.received.set(token, { cell: reader.cell, mayReplace, id: null, isStored: false, failure: null });
       },
       close: () => void this.received.delete(token),
     };

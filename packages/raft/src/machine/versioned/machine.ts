@@ -259,6 +259,15 @@ export class VersionedMachine<State extends object>
 
   // ---- Offline changes ----
 
+  importObject(chunks: Iterable<Uint8Array>): void {
+    const reader = new RecordReader(this.codec, "state", { name: this.cell.name });
+    for (const chunk of chunks) reader.push(chunk, false);
+    this.cell = reader.cell;
+    this.header = { ...newHeader(), version: reader.cell.version };
+    this.isPristine = false;
+    this.holdMigrations();
+  }
+
   holdMigrations(): void {
     if (!this.isPristine) this.code = { ...this.code, allowed: Math.min(this.code.allowed, this.header.version) };
   }

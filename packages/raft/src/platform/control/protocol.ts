@@ -12,8 +12,8 @@ import type { MembershipResult, NodeReadiness, NodeStatus, PeerStatus } from "..
 import type { PurgeResult } from "../../runtime/api/purge.js";
 import type { ErrorSubject } from "../../runtime/api/structured-error.js";
 import type { RaftHostStatus } from "../../runtime/facade/raft-host.js";
-import type { ClusterRestore } from "../../runtime/host/backups/backup-calls.js";
 import type { ClusterBackup } from "../../runtime/host/backups/cluster-backup.js";
+import type { ClusterRestore } from "../../runtime/host/backups/cluster-restore.js";
 import type { GroupFailure } from "../../runtime/host/backups/manifest.js";
 import type { StuckItem, StuckSurvey } from "../../runtime/host/health/stuck-surveys.js";
 import type { PlacementStatus } from "../../runtime/host/placement/status.js";

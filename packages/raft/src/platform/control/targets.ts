@@ -46,13 +46,7 @@ export function replicaTarget(node: RaftNode | null, { ready, reason, alarms }: 
 export function hostTarget(host: RaftHost, root: RaftNode, inner: GroupHost<StateMachine>, group?: string): Target {
   if (group !== undefined) {
     const node = host.group(group);
-    if (node !== null) return nodeTarget(node);
-    const home = inner.knownHome({ name: group });
-    throw invalid(
-      home === null
-        ? `this host has no group ${shown(group)}: run quorate group list`
-        : `${shown(group)} is not a group: to see the object, run quorate group show, and for its shard, pass --group ${home.name}`,
-    );
+    return node === null ? objectTarget(host, inner, group) : nodeTarget(node);
   }
   const backup = (): never => {
     throw invalid("this is a host with many groups: add --group, or upgrade the quorate command to back up all of them");
@@ -68,6 +62,37 @@ export function hostTarget(host: RaftHost, root: RaftNode, inner: GroupHost<Stat
     return host.readiness();
   };
   return { node: { ...root, membership: host.membership, backup }, readiness, details, host: { api: host, inner } };
+}
+
+/** An object is backed up with its shard, from whose file `restoreGroup` restores it. Any other call would affect its neighbors. */
+function objectTarget(host: RaftHost, inner: GroupHost<StateMachine>, name: string): Target {
+  const absent = (): RaftError => invalid(`this host has no group ${shown(name)}: run quorate group list`);
+  const home = inner.knownHome({ name })?.name ?? name;
+  const shard = host.group(home);
+  if (shard === null) throw absent();
+  const backup: RaftNode["backup"] = async function* (options) {
+    // Without a quorum, nobody can tell whether the object exists.
+    const location = typeof options === "object" && options.local === true ? undefined : await host.locate(name);
+    if (location === null) throw absent();
+    if (location?.local === false) throw invalid(`${shown(name)} runs on ${location.voters.join(", ")}: run the command there`);
+    yield* shard.backup(options);
+  };
+  const refuse = (): never => {
+    throw invalid(
+      `${shown(name)} is not a group: to see the object, run quorate group show, and for its shard, pass --group ${home}`,
+    );
+  };
+  const node: ControlledNode = {
+    backup,
+    status: refuse,
+    purge: refuse,
+    stepDown: refuse,
+    transferLeadership: refuse,
+    get membership() {
+      return refuse();
+    },
+  };
+  return { node, readiness: refuse };
 }
 
 async function describeGroups(host: RaftHost, inner: GroupHost<StateMachine>, locateMs: number): Promise<GroupDescription[]> {

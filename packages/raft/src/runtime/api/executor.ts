@@ -136,6 +136,8 @@ export interface Executor {
   readonly shard?: ShardPort | undefined;
   /** An object with its timers, events and keys, for `ShardPort.receive`. Null if it is missing. Only a shard needs the name. */
   exportObject?(name?: string): Iterable<Uint8Array> | null;
+  /** Gives a new instance with one cell the state of `exportObject`, for reading. */
+  importObject?(chunks: Iterable<Uint8Array>): void;
   /** Those of the keys whose events are pending. */
   pendingEvents?(keys: readonly string[]): readonly string[];
   /** Up to `limit` events and timers that are failing or overdue, at most one of each per object. `object` selects one of a shard. */

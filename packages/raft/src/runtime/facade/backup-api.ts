@@ -23,9 +23,12 @@ export interface BackupCallOptions {
 
 /** Options for `restoreGroup`. */
 export interface RestoreGroupOptions {
-  /** Replaces the group that has this name, if there is one. Its writes since the backup are lost. */
+  /** Replaces the group or object that has this name, if there is one. Its writes since the backup are lost. */
   readonly replace?: boolean;
-  /** With `replace`, does not wait for the old group to stop. Use it only if that group's quorum is permanently lost. */
+  /**
+   * Restores a backup under another name although it has timers or events, which the copy then repeats. With `replace`, it also does not
+   * wait for the old group to stop, so make sure that the old group's quorum is permanently lost.
+   */
   readonly force?: boolean;
   readonly signal?: AbortSignalLike;
 }
@@ -84,11 +87,6 @@ export function backupApi<Machine extends StateMachine>(
       readOption("the name", STRING, name);
       const backup = locate("file", file);
       const options = optionsOf("restoreGroup", given);
-      if (options.force === true && options.replace !== true)
-        throw invalid("force only applies to a replacement: add replace, or remove force", {
-          reason: "missingOption",
-          option: "replace",
-        });
       const hosted = await running(options, function* (run) {
         const isDirectory = yield* call<boolean>((done) => backup.inside.list("", (error) => done(null, error === null)));
         const [disk, path] = isDirectory ? [backup.inside, null] : [backup.disk, backup.name];

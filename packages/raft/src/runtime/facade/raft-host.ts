@@ -15,8 +15,8 @@ import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import { hostMetricsOf } from "../group/status/metrics.js";
 import { roleOf } from "../group/status/status.js";
-import type { ClusterRestore } from "../host/backups/backup-calls.js";
 import type { ClusterBackup } from "../host/backups/cluster-backup.js";
+import type { ClusterRestore } from "../host/backups/cluster-restore.js";
 import { GroupHost, type GroupHostOptions } from "../host/group-host.js";
 import type { HoldWeakly } from "../host/lifecycle/foreign-nodes.js";
 import type { HostedGroup } from "../host/lifecycle/local-groups.js";
@@ -161,10 +161,12 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
   createGroup(name: string, options?: CreateGroupOptions): Promise<RaftNode<Machine>>;
   /**
    * Saves every group into a directory of this host's machine, outside any data directory, while the groups serve. The backup has every write that was acknowledged
-   * before the call, but each group is saved at its own moment. A complete backup is never overwritten. If some groups cannot be
-   * saved, it saves the others, and rejects with the reason `groupsFailed`. You can repeat a call that has failed or was interrupted.
+   * before the call, and is a consistent cut: a restore neither loses nor repeats a message between objects. Event handlers, and the
+   * creation and removal of groups, pause briefly. A complete backup is never overwritten. If some groups cannot be saved, or not as
+   * a cut, it saves what it can, and rejects with the reason `groupsFailed`. You can repeat a call that has failed or was interrupted.
    *
-   * `local` needs no quorum, and takes each group from its most up-to-date running replica, which may lack acknowledged writes.
+   * `local` needs no quorum, and takes each group from its most up-to-date running replica, which may lack acknowledged writes. It
+   * is no consistent cut.
    *
    * ```ts
    * const { groups } = await host.backup("backups/monday");
@@ -175,7 +177,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
    * Restores all groups of a `backup`, and resolves once they serve. Until it has finished, nobody else can create groups, and calls
    * to missing groups wait. If it is interrupted, or rejects with the reason `groupsFailed`, repeat it on any host.
    *
-   * It changes nothing if a group with one of the names exists (`groupExists`), or if the backup is damaged, incomplete or
+   * It changes nothing if one of its names exists or one of its kinds has a shard (`groupExists`), or if the backup is damaged, incomplete or
    * from newer code (a `Refusal`). `force` gives up the groups that the backup lacks, and restores the others.
    *
    * ```ts
@@ -198,6 +200,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
    *
    * `replace` rolls an existing group back. That group serves until its replacement is stored, and routed calls then wait for the
    * replacement. Without `placement`, a replacement keeps the voters, and a new group from a file gets those of `createGroup`.
+   *
+   * `name` can be that of an object, such as `"cart/ada"`. Only that object changes, and the call resolves with the node of its shard.
    *
    * ```ts
    * await host.restoreGroup("orders", "backups/monday", { replace: true });

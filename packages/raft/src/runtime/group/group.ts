@@ -33,7 +33,7 @@ import type { GroupContext, ProcessServices } from "./context.js";
 import { Transfers } from "./leadership/transfers.js";
 import { Lifecycle } from "./lifecycle.js";
 import type { MembershipWork } from "./membership/membership.js";
-import { type BackupSource, openBackup } from "./online-backup.js";
+import { type BackupSource, captureBackup, openBackup } from "./online-backup.js";
 import { failOpening, finishOpening, loadGroup } from "./opening.js";
 import type { GiveUp, Settle } from "./outcomes.js";
 import { receiveMessage } from "./peers/incoming-messages.js";
@@ -393,6 +393,10 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   openBackup(takenAt: string, opened: (error: Error | null, source: BackupSource | null) => void, isLocal = false): void {
     openBackup(this, takenAt, opened, isLocal);
+  }
+
+  captureBackup(takenAt: string, opened: (error: Error | null, source: BackupSource | null) => void): void {
+    captureBackup(this, takenAt, opened);
   }
 
   leader(): LeaderHint | null {

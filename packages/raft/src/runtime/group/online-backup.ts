@@ -3,21 +3,29 @@
  *
  * A local backup cannot ask a quorum what was acknowledged, so it adds the whole log after the snapshot. A lost leader may have
  * committed any of those entries.
+ *
+ * A *capture* is a snapshot that stays in memory until it is read. It neither writes to the disk nor waits for another snapshot, so its
+ * moment can be chosen. A program's own state machine is promised one snapshot at a time, so only a versioned one is captured.
  */
 
 import { isSameContent, type SnapshotContent } from "../../core/message.js";
+import type { SnapshotMetadata } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import { type Entry, type Index, type LogPosition, NO_POSITION } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
+import { asError } from "../task.js";
 import type { GroupContext } from "./context.js";
+import type { SnapshotChunk } from "./machine/machine-runner.js";
 import { notExecuted } from "./outcomes.js";
 import { type RequestTarget, refuseIfStopped, submitRead } from "./requests.js";
 import { type BackupHead, BackupWriter } from "./snapshots/backup-file.js";
+import { BodyWriter } from "./snapshots/snapshot-body.js";
 import type { SnapshotStore } from "./snapshots/snapshot-store.js";
-import type { SnapshotWork } from "./snapshots/snapshot-work.js";
+import { metadataAt, type SnapshotWork } from "./snapshots/snapshot-work.js";
 import type { NodeStorage } from "./storage.js";
 
 const CHUNK_BYTES = 64 * 1024;
+const MAX_PART_BYTES = 256 * 1024;
 
 export interface BackupSource {
   /** Returns the next bytes of the file, or null at the end. Calls must not overlap. */
@@ -29,6 +37,7 @@ type Opened = (error: Error | null, source: BackupSource | null) => void;
 type Source = RequestTarget &
   Pick<GroupContext, "hostProcess"> & {
     readonly storage: NodeStorage | null;
+    readonly name: string | null;
     readonly kind: string | undefined;
     lastBackupAt: number | null;
   };
@@ -39,17 +48,15 @@ export function openBackup(group: Source, takenAt: string, opened: Opened, isLoc
     if (!isLocal) group.lastBackupAt = group.clock.unixSeconds?.() ?? null;
   };
   const begin = (error: Error | null): void => {
-    const { storage, running, options, hostProcess } = group;
+    const { storage, running } = group;
     if (error !== null || storage === null || running === null) return opened(error, null);
     const { raft, snapshots } = running;
     const stream = (failure: Error | null, snapshot: LogPosition | null): void => {
       if (snapshot === null) return opened(group.removal ?? asRaftError(failure), null);
       const tail = isLocal ? entriesAfter(raft, snapshot.index) : [];
       if (tail === null) return opened(asRaftError(new Error("the log was compacted meanwhile; take the backup again")), null);
-      const { files, incarnation } = storage;
-      const { clusterId } = hostProcess;
-      const head = { clusterId, name: options.id, incarnation, takenAt, snapshot, term: raft.currentTerm, kind: group.kind };
-      const { next, close } = sourceOf(files, snapshots, head, tail, completed);
+      const head = headOf(group, storage, { takenAt, snapshot, term: raft.currentTerm });
+      const { next, close } = sourceOf(storage.files, snapshots, head, tail, completed);
       opened(null, { next: (done) => (group.removal === null ? next(done) : done(group.removal, null)), close });
     };
     // A snapshot needs an applied entry and its configuration. A member that lacks them still has its whole log.
@@ -60,6 +67,61 @@ export function openBackup(group: Source, takenAt: string, opened: Opened, isLoc
   if (isLocal) begin(refuseLocal(group));
   // Once this linearizable read completes, this node has applied every write acknowledged so far.
   else submitRead(group, "linearizable", undefined, begin);
+}
+
+/** Calls back in the turn in which it has captured a state with every write that was acknowledged before. */
+export function captureBackup(group: Source, takenAt: string, opened: Opened): void {
+  const capture = (error: Error | null): void => {
+    const { storage, running, clock } = group;
+    const refusal = error ?? refuseIfStopped(group);
+    if (refusal !== null || storage === null || running === null) return opened(refusal ?? asRaftError(null), null);
+    const { raft, runner } = running;
+    if (runner.isBusy || runner.isRestoring || runner.isDropped)
+      return void submitRead(group, "linearizable", undefined, capture);
+    runner.checkIsAt(raft.lastApplied);
+    const metadata = metadataAt(raft, raft.lastApplied);
+    const snapshot = { index: metadata.lastIncludedIndex, term: metadata.lastIncludedTerm };
+    const chunks = runner.freeze();
+    const parts = fileOf(headOf(group, storage, { takenAt, snapshot, term: raft.currentTerm }), metadata, chunks);
+    const next: BackupSource["next"] = (done) => {
+      let part: Uint8Array | undefined;
+      try {
+        part = parts.next().value;
+      } catch (thrown) {
+        return done(asRaftError(asError(thrown)), null);
+      }
+      if (part === undefined) group.lastBackupAt = clock.unixSeconds?.() ?? null;
+      done(null, part ?? null);
+    };
+    // Encoding a chunk takes milliseconds, so each gets a turn of its own.
+    opened(null, { next: (done) => clock.setImmediate(() => next(done)), close: () => void chunks.return?.() });
+  };
+  submitRead(group, "linearizable", undefined, capture);
+}
+
+function* fileOf(
+  head: BackupHead,
+  metadata: SnapshotMetadata,
+  chunks: Iterator<SnapshotChunk>,
+): Generator<Uint8Array, undefined> {
+  const [writer, body] = [new BackupWriter(), new BodyWriter(true)];
+  yield writer.head(head);
+  yield writer.snapshot(body.metadata(metadata));
+  for (let next = chunks.next(); next.done !== true; next = chunks.next()) {
+    const bytes = body.chunk(next.value.bytes, next.value.part);
+    for (let at = 0; at < bytes.length; at += MAX_PART_BYTES) yield writer.snapshot(bytes.subarray(at, at + MAX_PART_BYTES));
+  }
+  yield writer.snapshot(body.end());
+  yield writer.end(head.snapshot);
+}
+
+function headOf(
+  { hostProcess: { clusterId }, options, kind, name, executor }: Source,
+  { incarnation }: NodeStorage,
+  moment: Pick<BackupHead, "snapshot" | "takenAt" | "term">,
+): BackupHead {
+  const isNamed = name !== null && (executor?.hasFormat4 === true || executor?.shard !== undefined);
+  return { clusterId, name: options.id, incarnation, ...moment, kind, ...(isNamed && { group: name }) };
 }
 
 /** Refuses a backup that would look complete, but lack the cluster's data. */

@@ -76,6 +76,7 @@ import { Placer } from "./placement/placer.js";
 import type { Unmoved } from "./placement/status.js";
 import { RebuildCalls } from "./rebuilding/rebuild-calls.js";
 import { RebuildSteps } from "./rebuilding/rebuild-steps.js";
+import type { CallParts } from "./routing/call.js";
 import { Routing } from "./routing/routing.js";
 import { findPending } from "./routing/senders.js";
 
@@ -213,11 +214,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.lameDuck = new LameDuck(root, exchange, () => this.routing.lastCallAt);
     this.surveys = new GroupSurveys(this, exchange);
     this.locator = new GroupLocator(this, this.surveys);
-    this.routing = new Routing(this, {
-      locator: this.locator,
-      knownHome: (target) => this.knownHome(target),
+    const finding: Pick<CallParts, "findObject"> = {
       findObject: (...request) => findObject({ ...options, root, calls: this.#calls, protocol: this.#protocol }, ...request),
-    });
+    };
+    this.routing = new Routing(this, { ...finding, locator: this.locator, knownHome: (target) => this.knownHome(target) });
     const capacity = new Capacity(this, options.maxGroups);
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
     this.placer = placer;
@@ -226,7 +226,16 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const newNode = (record: GroupRecord): Group => this.#newNode(record, true);
     const transfers = new Transfers(root, exchange, jobsOf({ root, local, phases, reserve, directory, newNode }));
     this.transfers = transfers;
-    this.backups = new BackupCalls(this, { root, calls: this.#calls, capacity, placer, transfers });
+    this.backups = new BackupCalls(this, {
+      ...finding,
+      root,
+      host: this,
+      calls: this.#calls,
+      capacity,
+      placer,
+      transfers,
+      protocol: this.#protocol,
+    });
     this.#rebuildSteps = new RebuildSteps({
       root,
       exchange,

@@ -10,6 +10,7 @@ import {
   BackupWriter,
   type SavedState,
 } from "../group/snapshots/backup-file.js";
+import { isShard } from "../host/list/shards.js";
 import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
 import type { Disk, Ports } from "../ports.js";
@@ -54,8 +55,8 @@ export interface DirectoryBackup extends BackupSummary {
 /** @internal Writes a backup to a new file, which gets its final name only after it has been synced and verified. */
 export function* backUpDirectory(disk: Disk, target: Disk, path: string, options: BackupOptions): Task<DirectoryBackup> {
   return yield* lookingAt(disk, function* () {
-    const { owner, state, kind, ...remarks } = yield* stateInDirectory(disk, options);
-    const fill = encodeBackup({ ...owner, takenAt: options.takenAt, kind }, state);
+    const { owner, state, kind, group, ...remarks } = yield* stateInDirectory(disk, options);
+    const fill = encodeBackup({ ...owner, takenAt: options.takenAt, kind, group }, state);
     return { ...(yield* writeBackup(target, path, fill, options.nonce)), ...remarks };
   });
 }
@@ -79,6 +80,8 @@ export function* stateInDirectory(
     readonly owner: Owner;
     readonly state: SourceState;
     readonly kind: string | undefined;
+    /** Only for a shard. */
+    readonly group: string | undefined;
   }
 > {
   yield* checkNotSwapping(disk);
@@ -95,8 +98,9 @@ export function* stateInDirectory(
   if (owner === null) throw new Refusal(`${disk.location} contains no node data: there is nothing to back up`);
   const leftOut = endOf(found) > state.last.index ? { first: state.last.index + 1, last: endOf(found) } : null;
   const warning = yield* warningOfStaleCopy(disk, found);
-  const kind = found.group === GROUP ? undefined : (yield* intactGroupFile(disk, found.group))?.record.kind;
-  return { owner, state, kind, leftOut, ...(warning === null ? {} : { warning }) };
+  const record = found.group === GROUP ? undefined : (yield* intactGroupFile(disk, found.group))?.record;
+  const group = record !== undefined && isShard(record) ? record.name : undefined;
+  return { owner, state, kind: record?.kind, group, leftOut, ...(warning === null ? {} : { warning }) };
 }
 
 /**

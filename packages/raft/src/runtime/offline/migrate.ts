@@ -2,14 +2,20 @@
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
 import { NO_POSITION } from "../../core/types.js";
 import { executorOf } from "../api/executor.js";
+import { shown } from "../api/given-options.js";
 import type { Founder } from "../api/node-options.js";
+import type { KindHooks } from "../api/object-kinds.js";
 import { checkAddress, checkName, MAX_INITIAL_MEMBERS } from "../api/options.js";
 import { Refusal, refusalOf } from "../api/refusal.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { clusterIdOf } from "../cluster-id.js";
 import { MachineRunner } from "../group/machine/machine-runner.js";
 import { SessionTable } from "../group/session-table/table.js";
+import type { BackupSummary } from "../group/snapshots/backup-file.js";
 import { hash128 } from "../hash128.js";
+import { findInBackup } from "../host/backups/manifest.js";
+import { nameOfObject, type ObjectName } from "../host/list/object-names.js";
+import { isShard } from "../host/list/shards.js";
 import { newIncarnation } from "../member-id.js";
 import type { Clock, Disk, Ports } from "../ports.js";
 import { importedIncarnation } from "../process/imported.js";
@@ -31,8 +37,31 @@ export interface InitialMember {
 
 /** @internal Replays a backup into a new in-memory state machine. */
 export function* loadBackup<Machine extends StateMachine>(disk: Disk, path: string, stateMachine: () => Machine): Task<Machine> {
-  const { state } = yield* stateInBackup(disk, path);
+  const { state, backup } = yield* stateInBackup(disk, path);
+  if (isShardFile(backup))
+    throw new Refusal(
+      `${disk.location}/${path} is the backup of a shard, which has many objects: select one with the option object`,
+    );
   return (yield* replayed(state, stateMachine)).machine;
+}
+
+/** Like `loadBackup`, for one object. `path` is null if `disk` is the directory of a whole backup. */
+export function* loadObject(disk: Disk, path: string | null, hooks: KindHooks, object: ObjectName): Task<StateMachine> {
+  const { state, backup } = yield* stateInBackup(disk, path ?? (yield* findInBackup(disk, object.name)).file);
+  const [name, { kind, group = object.name }] = [nameOfObject(object), backup.head];
+  const absent = new Refusal(`the backup has no object ${shown(object.name)}: check the name and the backup`);
+  if (kind !== object.kind || (!isShardFile(backup) && group !== object.name)) throw absent;
+  if (!isShardFile(backup)) return (yield* replayed(state, () => hooks.create(name))).machine;
+  const { machine: shard } = yield* replayed(state, () => hooks.createShard(() => 0));
+  const chunks = executorOf(shard)?.exportObject?.(name) ?? null;
+  if (chunks === null) throw absent;
+  const machine = hooks.create(name);
+  executorOf(machine)?.importObject?.(chunks);
+  return machine;
+}
+
+function isShardFile({ head }: BackupSummary): boolean {
+  return isShard({ name: head.group ?? null, kind: head.kind });
 }
 
 /** @internal Replays what a backup of a directory would contain into a new in-memory state machine. */

@@ -8,6 +8,7 @@ import { type HardState, type Index, type LogPosition, NO_POSITION } from "../..
 import { refusalOf } from "../api/refusal.js";
 import { positionIn, positionOf, verifyFile } from "../group/snapshots/snapshot-file.js";
 import { ON_DISK_MARKER } from "../group/snapshots/snapshot-store.js";
+import { shardFinder } from "../host/backups/manifest.js";
 import { isEmptied, readGroupFile, type StoredTombstone } from "../host/lifecycle/group-files.js";
 import { type Degree, type Finding, worstOf } from "../log/finding.js";
 import { GROUP } from "../log/group-log.js";
@@ -94,7 +95,7 @@ export interface ScannedDirectory {
 
 /**
  * Scans a data directory. `keeps` selects the entries whose data is loaded. Configuration entries are always loaded. `name`
- * selects one of a host's groups.
+ * selects one of a host's groups, or the shard of an object.
  */
 export function* scanDirectory(
   disk: Disk,
@@ -105,7 +106,8 @@ export function* scanDirectory(
   const damaged = (place: string, what: string): void => void findings.push({ degree: "damage", place, what });
   const identity = yield* inspectIdentity(disk, damaged);
   const { names, tombstones } = yield* scanGroupFiles(disk, damaged);
-  const group = name === undefined ? GROUP : [...names.keys()].findLast((id) => names.get(id) === name);
+  const held = Array.from(names, ([id, each]) => ({ id, name: each }));
+  const group = name === undefined ? GROUP : (held.findLast((each) => each.name === name) ?? shardFinder(held)(name))?.id;
   if (group === undefined)
     throw refusalOf(
       "group",

@@ -24,6 +24,8 @@ export const FEATURES = {
   shards: 16,
   /** The notes `stuckQuery` and `stuckResponse` (host/health/stuck-surveys.ts). */
   stuckQuery: 16,
+  /** The holds of a backup, and the transfers that capture a cut or restore an object (host/backups). */
+  holds: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

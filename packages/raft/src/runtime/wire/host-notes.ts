@@ -171,7 +171,7 @@ export const HOST_NOTES = {
   transferRequest: request(120, "transferReply", {
     sequence: u32,
     /** What the transfer does with its group (host/backups/jobs.ts). */
-    job: oneOf(["backup", "localBackup", "fill", "fillAndLoad", "serve"]),
+    job: oneOf(["backup", "localBackup", "fill", "fillAndLoad", "serve", "cut", "capture", "object"]),
     subject: u32,
     step: oneOf(["chunk", "ping", "cancel"]),
     data: blob,

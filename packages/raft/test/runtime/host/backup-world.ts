@@ -1,8 +1,10 @@
 /** Virtual hosts that back up all their groups, and restore them. A backup passes from one world to the next as a map of its files. */
-import type { ClusterRestore, ReplaceOptions } from "../../../src/runtime/host/backups/backup-calls.js";
+
 import type { ClusterBackup } from "../../../src/runtime/host/backups/cluster-backup.js";
+import type { ClusterRestore } from "../../../src/runtime/host/backups/cluster-restore.js";
 import type { BackupProgress } from "../../../src/runtime/host/backups/manifest.js";
 import type { Run } from "../../../src/runtime/host/backups/run.js";
+import type { ReplaceOptions } from "../../../src/runtime/host/backups/single-restore.js";
 import { listOf, started } from "../../../src/runtime/host/common/host-view.js";
 import type { GroupList } from "../../../src/runtime/host/list/group-list.js";
 import { readWhole } from "../../../src/runtime/log/read.js";

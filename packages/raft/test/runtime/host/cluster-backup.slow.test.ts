@@ -302,7 +302,7 @@ describe("a restore", () => {
     ["a truncated manifest", retyped((text) => text.slice(0, 300)), "is not JSON"],
     ["a group that was deleted from the manifest", retyped((text) => text.replace(/\n\{"name":"A".*/, "")), "was edited"],
     ["another program's manifest", retyped(() => "{}"), "is not the manifest of a Quorate backup"],
-    ["a later format", retyped((text) => text.replace('"format":1', '"format":2')), "does not have format 1"],
+    ["a later format", retyped((text) => text.replace('"format":1', '"format":3')), "does not have format 1"],
     ["a path in the manifest", withFirst({ file: `../${fileOf("a")}` }), "is damaged"],
     ["a repeated name", withFirst({ name: "a" }), "is damaged"],
     ["an invalid name", withFirst({ name: "" }), "must be 1 to 255 bytes"],

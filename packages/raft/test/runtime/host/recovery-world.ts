@@ -3,8 +3,8 @@ import type { WantedChange } from "../../../src/runtime/group/membership/members
 import type { BackupSource } from "../../../src/runtime/group/online-backup.js";
 import { submitChange, submitRead } from "../../../src/runtime/group/requests.js";
 import { BackupReader, type SavedState } from "../../../src/runtime/group/snapshots/backup-file.js";
-import type { ReplaceOptions } from "../../../src/runtime/host/backups/backup-calls.js";
 import type { Run } from "../../../src/runtime/host/backups/run.js";
+import type { ReplaceOptions } from "../../../src/runtime/host/backups/single-restore.js";
 import type { GroupHost } from "../../../src/runtime/host/group-host.js";
 import type { GroupRecord } from "../../../src/runtime/host/list/group-record.js";
 import { encodeBackup, stateInBackup } from "../../../src/runtime/offline/backup.js";

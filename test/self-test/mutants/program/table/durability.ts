@@ -487,14 +487,15 @@ export const DURABILITY: readonly Mutant[] = [
     },
   ]),
   ...bugsIn(
-    "packages/raft/src/runtime/host/backups/cluster-backup.ts",
+    "packages/raft/src/runtime/host/backups/quorum-backup.ts",
     { file: "runtime/host/cluster-backup", test: "has a group that its host has not heard of yet" },
     [
       {
         id: "BU09",
         title: "a backup trusts a stale list of groups",
-        find: 'this.#isLocal ? "stale" : "linearizable"',
-        replace: '"stale"',
+        find: "const list = yield* readList(run, host.root);",
+        replace:
+          "const list = yield* run.wait<GroupList>((done) => host.root.running?.catchUp && done(null, listOf(started(host.root))));",
       },
     ],
   ),

@@ -19,6 +19,8 @@ import { BodyReader, StreamParser } from "./snapshot-body.js";
 const BACKUP_FORMAT = 1;
 /** The header ends with the kind. Only objects use it. */
 const OBJECT_FORMAT = 2;
+/** The header ends with the kind, which may be empty, and the group's name. Only states that release 0.14.0 cannot read use it. */
+const GROUP_FORMAT = 3;
 const MAGIC = "QuorateBackup";
 const HEADER_BYTES = 9;
 const FrameType = { head: 1, snapshot: 2, entry: 3, end: 4 } as const;
@@ -38,12 +40,14 @@ export interface BackupHead {
   readonly snapshot: LogPosition;
   /** The highest known term. */
   readonly term: Term;
-  /** Present only if the source is an object. */
+  /** Present only if the source is an object or a shard. */
   readonly kind?: string | undefined;
+  /** The name of the source group. Every shard's backup has it, and other backups may. */
+  readonly group?: string | undefined;
 }
 
 const position = struct<LogPosition>({ index: u64, term: u64 });
-const backupHead = struct<Omit<BackupHead, "kind">>({
+const backupHead = struct<Omit<BackupHead, "group" | "kind">>({
   clusterId: raw(16),
   name: text(64),
   incarnation: big64,
@@ -64,9 +68,11 @@ export class BackupWriter {
   head(head: BackupHead): Uint8Array {
     const writer = new ByteWriter();
     writer.text(MAGIC);
-    writer.u16(head.kind === undefined ? BACKUP_FORMAT : OBJECT_FORMAT);
+    const format = head.group !== undefined ? GROUP_FORMAT : head.kind !== undefined ? OBJECT_FORMAT : BACKUP_FORMAT;
+    writer.u16(format);
     backupHead.write(writer, head);
-    if (head.kind !== undefined) writer.text(head.kind);
+    if (format >= OBJECT_FORMAT) writer.text(head.kind ?? "");
+    if (head.group !== undefined) writer.text(head.group);
     return this.#frame(FrameType.head, writer.finish());
   }
 
@@ -211,11 +217,12 @@ export class BackupReader {
   #takeHead(reader: ByteReader): void {
     if (reader.text(64) !== MAGIC) throw new DecodeError("does not start with a backup header");
     const format = reader.u16();
-    if (format !== BACKUP_FORMAT && format !== OBJECT_FORMAT)
+    if (format < BACKUP_FORMAT || format > GROUP_FORMAT)
       throw new DecodeError(
-        `has format ${format}, but this version supports formats up to ${OBJECT_FORMAT}: use the version that wrote it, or a newer one`,
+        `has format ${format}, but this version supports formats up to ${GROUP_FORMAT}: use the version that wrote it, or a newer one`,
       );
-    this.#head = { ...backupHead.read(reader), ...(format === OBJECT_FORMAT && { kind: reader.text(255) }) };
+    const [head, kind] = [backupHead.read(reader), format >= OBJECT_FORMAT ? reader.text(255) : ""];
+    this.#head = { ...head, ...(kind !== "" && { kind }), ...(format === GROUP_FORMAT && { group: reader.text(255) }) };
     reader.end();
     this.#last = this.#head.snapshot;
   }

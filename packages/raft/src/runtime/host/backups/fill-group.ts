@@ -98,7 +98,7 @@ export function* tryLoading(
 }
 
 /**
- * Like `tryLoading`, for a backup that has no group yet. It skips the data of a byte-level state machine, which has no version, and
+ * Like `tryLoading`, for a backup that has no group yet. It returns null for a byte-level state machine, which has no version, and
  * whose factory may open a database for the group's ID.
  */
 export function* tryBackup(
@@ -107,11 +107,12 @@ export function* tryBackup(
   file: string,
   newMachine: () => StateMachine,
   run: AbortableCall,
-): Task<void> {
+): Task<StateMachine | null> {
   const { chunk, commands } = yield* sampleBackup(disk, file);
-  if (chunk === null ? !commands.some(isPartEntry) : !isVersionedSnapshot(chunk)) return;
+  if (chunk === null ? !commands.some(isPartEntry) : !isVersionedSnapshot(chunk)) return null;
   const machine = createMachine(newMachine);
-  if (machine.durable !== undefined) return machine.durable.close();
+  machine.durable?.close();
+  if (machine.durable !== undefined) return null;
   const [body, feed] = [new BodyReader(), new Feed(machine)];
   const entries: Entry[] = [];
   const { head } = yield* readBackup(disk, file, {
@@ -123,6 +124,7 @@ export function* tryBackup(
   const restored = head.snapshot.index === 0 ? null : feed.finish();
   restored?.lastChunk();
   yield* tryEntries(clock, new MachineRunner(machine, restored?.sessions ?? new SessionTable()), entries, run);
+  return machine;
 }
 
 /** Throws unless the state machine can apply the entries, and can then serve. */

@@ -7,13 +7,21 @@ import { ByteReader } from "../../../core/bytes.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
+import { checkGroupName } from "../../api/options.js";
+import { Refusal } from "../../api/refusal.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { notExecuted, unknownOutcome } from "../../group/outcomes.js";
 import { submitProposal } from "../../group/requests.js";
-import type { Fill } from "../../process/backup-io.js";
+import { memberName } from "../../member-id.js";
+import type { Disk } from "../../ports.js";
+import { throwIfStopped } from "../../process/abortable-call.js";
+import { type Fill, forEachChunk } from "../../process/backup-io.js";
 import { asError, type Task, together } from "../../task.js";
+import { supports } from "../../wire/features.js";
+import { awaitRelease } from "../common/hold-waits.js";
 import {
   electionTimeouts,
+  type HostView,
   hostsOf,
   hostsText,
   isHostDown,
@@ -28,16 +36,32 @@ import type { GroupCalls } from "../groups/group-calls.js";
 import { decodeOutcome, type GroupList } from "../list/group-list.js";
 import type { GroupName, GroupRecord } from "../list/group-record.js";
 import { type Claim, encodeDrop, encodePublish, encodeReserve } from "../list/reservations.js";
+import { parseShardName } from "../list/shards.js";
+import type { GroupLocator } from "../locating/group-locator.js";
+import type { GroupLocation } from "../locating/location.js";
 import type { Capacity } from "../placement/capacity.js";
 import type { Placer } from "../placement/placer.js";
+import type { CallParts } from "../routing/call.js";
+import { tryBackup } from "./fill-group.js";
+import type { SavedGroup } from "./manifest.js";
 import type { Run } from "./run.js";
-import type { Transfers } from "./transfers.js";
+import { CHUNK_BYTES, type Transfers } from "./transfers.js";
 
 /** A command is repeated if group 0 changes its leader. */
 const MAX_PROPOSALS = 3;
 
-export interface RestorerParts {
+/** No group that a program sees has this ID. */
+const TRIAL_ID = 0;
+
+export interface RestorerParts extends Pick<CallParts, "findObject"> {
   readonly root: Root;
+  readonly host: Pick<HostView, "kinds"> & {
+    readonly locator: GroupLocator;
+    readonly hasStateMachine: boolean;
+    find(name: string): object | null;
+    newMachine(group: GroupName, id: number): StateMachine;
+  };
+  readonly protocol: { readonly isRecordDue: boolean };
   readonly calls: Pick<GroupCalls<StateMachine>, "finishRemoval" | "initialConfigurationOf">;
   readonly capacity: Capacity;
   readonly placer: Placer;
@@ -77,6 +101,55 @@ export class GroupRestorer {
     if (!hostsOf(root).includes(own)) throw notExecuted("unknownMember", "this host is not a member: add it first");
     if (placer.isOn) yield* placer.recorded(run, own);
     return listOf(started(root));
+  }
+
+  /** Returns whether the list allows shards and holds. A cluster that has just started, or been upgraded, is about to record that. */
+  *awaitProtocol(run: Run, isExpected = (): boolean => this.#parts.protocol.isRecordDue): Task<boolean> {
+    const { root } = this.#parts;
+    const isRecorded = (): boolean => supports({ version: listOf(started(root)).protocol }, "shards");
+    const until = root.clock.now() + electionTimeouts(root, TIMEOUTS.placementRecord);
+    while (!isRecorded() && isExpected() && root.clock.now() < until) {
+      yield* run.pause();
+      throwIfStopped(root);
+    }
+    return isRecorded();
+  }
+
+  *awaitShardSupport(run: Run): Task<void> {
+    if (yield* this.awaitProtocol(run, () => true)) return;
+    const message =
+      "the backup has shards, which need every host to run this release: start or upgrade all hosts. Nothing was changed";
+    throw notExecuted("votersNotReady", message, { retry: "now", reason: "upgradePending" });
+  }
+
+  /** Loads a backup into a state machine that belongs to no group. Returns null for a byte-level one, which is not tried. */
+  load(run: Run, disk: Disk, file: string, group: GroupName): Task<StateMachine | null> {
+    const { root, host } = this.#parts;
+    return tryBackup(root.clock, disk, file, () => host.newMachine(group, TRIAL_ID), run);
+  }
+
+  checkRunnable({ name, kind }: GroupName): void {
+    checkGroupName(name);
+    if (kind !== undefined && !name.startsWith(`${kind}/`) && parseShardName(name)?.kind !== kind)
+      throw new Refusal(
+        `the backup holds an object of the kind ${shown(kind)}, so the name must start with ${shown(`${kind}/`)}, unlike ${shown(name)}`,
+      );
+    if (kind === undefined ? this.#parts.host.hasStateMachine : this.#parts.host.kinds.has(kind)) return;
+    const needed = kind === undefined ? "the option stateMachine" : `the kind ${shown(kind)} in the option objects`;
+    throw new Refusal(
+      `the backup of ${shown(name)} needs ${needed}, which this host lacks: check the backup, or deploy that code`,
+    );
+  }
+
+  ifAllAreHosts(members: readonly string[] | null): readonly string[] | null {
+    const hosts = hostsOf(this.#parts.root).map(memberName);
+    return members?.every((name) => hosts.includes(name)) === true && members.length > 0 ? members : null;
+  }
+
+  *currentVotersOf(run: Run, record: GroupRecord): Task<readonly MemberId[]> {
+    const { root, host } = this.#parts;
+    const { voters } = yield* run.wait<GroupLocation>((done) => host.locator.locate(record, true, done));
+    return hostsOf(root).filter((id) => voters.includes(memberName(id)));
   }
 
   /** Every command of a restore can be repeated. */
@@ -135,6 +208,7 @@ export class GroupRestorer {
         if (outcome === "removing") yield* this.#awaitStop(run, name, group, wanted.force);
         else if (outcome === "superseded") run.abort(takenOver());
         else if (outcome === "exists") throw groupExists(name, wanted);
+        else if (outcome === "sharded") throw conflictsWithShards(name);
         else if (outcome === "restoring") throw restoreIsOpen();
         else throw notExecuted("failed", `the list of groups has refused it (${outcome}): try again`, { retry: "now" });
       }
@@ -173,7 +247,9 @@ export class GroupRestorer {
   *#publish(run: Run, { group, name }: GroupRecord, force: boolean): Task<void> {
     let replaced: number;
     try {
-      const result = yield* this.propose(run, encodePublish(group));
+      let result = yield* this.propose(run, encodePublish(group));
+      for (; result.outcome === "held"; result = yield* this.propose(run, encodePublish(group)))
+        yield* awaitRelease(run, this.#parts.root);
       if (result.outcome !== "made") throw new Error("the hosts have changed, or another call has taken its name: try again");
       replaced = result.group;
     } catch (thrown) {
@@ -233,6 +309,18 @@ export class GroupRestorer {
       this.#isDropping = false;
     });
   }
+}
+
+export function backupIn(disk: Disk, { name, kind, file, checksum }: SavedGroup): GroupBackup {
+  return { name, kind: kind ?? undefined, checksum, read: (put) => forEachChunk(disk, file, put, CHUNK_BYTES) };
+}
+
+function conflictsWithShards(name: string): RaftError {
+  const message =
+    parseShardName(name) === null
+      ? `the object ${shown(name)} cannot get a group of its own, because its kind has shards: restore it with restoreGroup, which stores it in its shard`
+      : `the shard ${shown(name)} cannot be restored, because the cluster has another number of shards for its kind: restore its objects one by one, or use new hosts`;
+  return notExecuted("invalidArgument", message, { reason: "groupExists", value: name });
 }
 
 export function groupExists(name: string, { mayReplace, part }: Pick<Wanted, "mayReplace" | "part">): RaftError {

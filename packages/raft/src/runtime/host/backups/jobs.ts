@@ -15,7 +15,9 @@ import { type DescriptorReserve, LACKS_DESCRIPTORS } from "../lifecycle/descript
 import type { GroupPhases } from "../lifecycle/group-phases.js";
 import type { LocalGroups } from "../lifecycle/local-groups.js";
 import type { GroupRecord } from "../list/group-record.js";
+import { CutSource } from "./cut-source.js";
 import { fillGroup, tryLoading } from "./fill-group.js";
+import { receiveObject } from "./object-restorer.js";
 import type { TransferJob } from "./transfers.js";
 import { CHUNK_BYTES, type Job, type JobContext } from "./transfers.js";
 
@@ -30,12 +32,16 @@ interface Parts<Machine extends StateMachine> {
 }
 
 export function jobsOf<Machine extends StateMachine>(parts: Parts<Machine>): Readonly<Record<TransferJob, Job>> {
+  const cuts = new CutSource(parts.root, parts.local);
   return {
     backup: (job) => sendBackup(parts, job, false),
     localBackup: (job) => sendBackup(parts, job, true),
     fill: (job) => fill(parts, job, false),
     fillAndLoad: (job) => fill(parts, job, true),
     serve: (job) => awaitService(parts, job),
+    cut: (job) => cuts.serve(job),
+    capture: (job) => send(cuts.takeCapture(job), job),
+    object: (job) => receiveObject(parts.local.get(job.group)?.node, job),
   };
 }
 
@@ -46,7 +52,10 @@ function* sendBackup<Machine extends StateMachine>(
 ): Task<Uint8Array> {
   const node = local.get(job.group)?.node;
   if (node === undefined) throw new Error("the group has no replica");
-  const source = yield* call<BackupSource>((done) => node.openBackup(root.clock.date?.() ?? "", done, isLocal));
+  return yield* send(yield* call<BackupSource>((done) => node.openBackup(root.clock.date?.() ?? "", done, isLocal)), job);
+}
+
+function* send(source: BackupSource, job: JobContext): Task<Uint8Array> {
   try {
     for (let chunk = new ByteWriter(); ;) {
       const bytes = yield* call<Uint8Array | null>((done) => source.next(done));

@@ -4,6 +4,7 @@
  * backup.
  */
 import { decodeUtf8, encodeUtf8Lossy } from "../../../core/utf8.js";
+import { shown } from "../../api/given-options.js";
 import { Refusal } from "../../api/refusal.js";
 import { hexadecimal } from "../../cluster-id.js";
 import { hash128 } from "../../hash128.js";
@@ -12,10 +13,16 @@ import { type Disk, DiskError } from "../../ports.js";
 import { readBackup } from "../../process/backup-io.js";
 import { asError, type Task, together } from "../../task.js";
 import { groupsText } from "../common/host-view.js";
+import { nameOfObject, objectNamed } from "../list/object-names.js";
+import { parseShardName, shardIndexOf, shardName } from "../list/shards.js";
 
 export const MANIFEST = "manifest.json";
 const PRODUCT = "quorate cluster backup";
 const FORMAT = 1;
+/** The format of a consistent cut. Any other backup keeps format 1, so that release 0.14.0 can restore it. */
+const CUT_FORMAT = 2;
+/** In `missing`, it stands for the cut that a backup has failed to take. */
+export const NO_CUT = "#cut";
 /** Enough for the most groups that a cluster can have, with the longest names. */
 const MAX_BYTES = 256 * 1024 * 1024;
 const MAX_READS = 8;
@@ -44,6 +51,8 @@ export interface Manifest {
   /** The ID of the source cluster. */
   readonly cluster: string;
   readonly takenAt: string;
+  /** Whether the versioned groups were saved as a consistent cut (cut.ts). */
+  readonly consistent: boolean;
   readonly groups: readonly SavedGroup[];
   /** The groups that the latest run could not save. `groups` may have an older copy, from an earlier run or a stale replica. */
   readonly missing: readonly GroupFailure[];
@@ -64,16 +73,17 @@ export interface BackupProgress {
   readonly bytes: number;
 }
 
-function checksumOf({ cluster, takenAt, groups, missing }: Manifest): string {
+function checksumOf({ cluster, takenAt, consistent, groups, missing }: Manifest): string {
   const saved = groups.map(({ name, kind, members, file, bytes, checksum }) => [name, kind, members, file, bytes, checksum]);
-  const values = [cluster, takenAt, saved, missing.map(({ name, reason }) => [name, reason])];
+  const values = [cluster, takenAt, saved, missing.map(({ name, reason }) => [name, reason]), ...(consistent ? [true] : [])];
   return hexadecimal(hash128(encodeUtf8Lossy(JSON.stringify(values))));
 }
 
 /** Each group has a line, so that a search for its name shows its file. */
 export function encodeManifest(manifest: Manifest): Uint8Array {
   const { cluster, takenAt, groups, missing } = manifest;
-  const head = JSON.stringify({ product: PRODUCT, format: FORMAT, checksum: checksumOf(manifest), cluster, takenAt });
+  const format = manifest.consistent ? CUT_FORMAT : FORMAT;
+  const head = JSON.stringify({ product: PRODUCT, format, checksum: checksumOf(manifest), cluster, takenAt });
   const lines = (items: readonly object[]): string => items.map((item) => `\n${JSON.stringify(item)}`).join(",");
   return encodeUtf8Lossy(`${head.slice(0, -1)},\n"missing":[${lines(missing)}],\n"groups":[${lines(groups)}]}\n`);
 }
@@ -95,8 +105,11 @@ export function* findManifest(disk: Disk): Task<StoredManifest | null> {
     throw refusal(`is not JSON in UTF-8, so it ${damaged}`);
   }
   if (parsed.product !== PRODUCT) throw refusal("is not the manifest of a Quorate backup: check the path");
-  if (parsed.format !== FORMAT)
-    throw refusal(`does not have format ${FORMAT}, which this version supports: use the version that wrote it, or a newer one`);
+  if (parsed.format !== FORMAT && parsed.format !== CUT_FORMAT)
+    throw refusal(
+      `does not have format ${FORMAT} or ${CUT_FORMAT}, which this version supports: use the version that wrote it, or a newer one`,
+    );
+  parsed = { ...parsed, consistent: parsed.format === CUT_FORMAT };
   if (!isWellFormed(parsed) || parsed.checksum !== checksumOf(parsed)) throw refusal(damaged);
   return parsed;
 }
@@ -138,8 +151,41 @@ export function* readManifest(disk: Disk): Task<StoredManifest> {
   throw new Refusal(`${disk.location} has no ${MANIFEST}, so ${cause}. Nothing was changed`);
 }
 
+/** The result finds the shard among `groups` that would have the object with a given full name. */
+export function shardFinder<Group extends { readonly name: string }>(
+  groups: readonly Group[],
+): (name: string) => Group | undefined {
+  const byName = new Map(groups.map((each) => [each.name, each]));
+  const counts = new Map(groups.flatMap(({ name }) => parseShardName(name) ?? []).map(({ kind, count }) => [kind, count]));
+  return (name) => {
+    const object = objectNamed(name);
+    const count = counts.get(object?.kind ?? "");
+    if (object === null || count === undefined) return undefined;
+    return byName.get(shardName({ kind: object.kind, index: shardIndexOf(nameOfObject(object), count), count }));
+  };
+}
+
+/** Returns the group of this name, or else the shard of this object. Throws a Refusal unless its file is intact and up to date. */
+export function* findInBackup(disk: Disk, wanted: string): Task<SavedGroup> {
+  const { groups, missing } = yield* readManifest(disk);
+  const all = [...groups, ...missing];
+  const name = (all.find((each) => each.name === wanted) ?? shardFinder(all)(wanted))?.name ?? wanted;
+  const saved = groups.find((group) => group.name === name);
+  const failure = missing.find((group) => group.name === name)?.reason;
+  if (saved === undefined)
+    throw new Refusal(
+      `the backup in ${disk.location} has no group ${shown(name)}: ${failure ?? "check the name in its manifest.json"}`,
+    );
+  if (failure !== undefined)
+    throw new Refusal(
+      `the backup has only an older copy of ${shown(name)} (${failure}): to restore that copy, pass the file ${disk.location}/${saved.file}`,
+    );
+  yield* verifyGroup(disk, saved);
+  return saved;
+}
+
 /** Throws a Refusal unless the group's file is intact, and is the one that the manifest describes. */
-export function* verifyGroup(disk: Disk, { file, bytes, checksum, kind }: SavedGroup): Task<void> {
+function* verifyGroup(disk: Disk, { file, bytes, checksum, kind }: SavedGroup): Task<void> {
   const found = yield* ifThere(readBackup(disk, file));
   if (found === null) throw new Refusal(`${disk.location}/${file} is missing`);
   if (found.bytes !== bytes || found.checksum !== checksum || (found.head.kind ?? null) !== kind)
@@ -155,7 +201,7 @@ export function* verifyGroups(
   const names = new Set(groups.map(({ name }) => name));
   const failures = missing.map(({ name, reason }) => ({
     name,
-    reason: `${names.has(name) ? "only an older copy was saved" : "it was not saved"}: ${reason}`,
+    reason: name === NO_CUT ? reason : `${names.has(name) ? "only an older copy was saved" : "it was not saved"}: ${reason}`,
   }));
   let [done, bytes] = [0, 0];
   const verify = function* (group: SavedGroup): Task<void> {
@@ -172,6 +218,13 @@ export function* verifyGroups(
     MAX_READS,
   );
   return failures;
+}
+
+/** Continues a sentence whose subject is an incomplete backup. */
+export function shortfallText(failures: readonly GroupFailure[]): string {
+  const [groups, cut] = [failures.filter(({ name }) => name !== NO_CUT), failures.find(({ name }) => name === NO_CUT)];
+  const lacks = groups.length === 0 ? [] : [`lacks ${failuresText(groups)}`];
+  return [...lacks, ...(cut === undefined ? [] : [`is not a consistent cut (${cut.reason})`])].join(", and ");
 }
 
 /** Names the first few groups, and gives the first reason. */

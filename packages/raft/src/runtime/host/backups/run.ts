@@ -9,7 +9,7 @@ import { TIMEOUTS } from "../common/timeouts.js";
 import type { BackupProgress, GroupFailure } from "./manifest.js";
 
 /** The groups that have failed are tried again in the next round. */
-const ROUNDS = 4;
+export const ROUNDS = 4;
 
 export class Run extends AbortableCall {
   readonly #root: Root;
@@ -43,6 +43,10 @@ export class Run extends AbortableCall {
     this.check();
   };
 
+  pauseBeforeRetry(): Task<void> {
+    return this.pause({ duration: electionTimeouts(this.#root, TIMEOUTS.backupRetry) });
+  }
+
   /** Returns the groups for which `body` has failed in every round, or with an error that rules out a retry. */
   *forEach(
     names: readonly string[],
@@ -52,7 +56,7 @@ export class Run extends AbortableCall {
   ): Task<readonly GroupFailure[]> {
     const failures = new Map<string, Error>();
     for (let round = 0, left = names; round < ROUNDS && left.length > 0; round += 1) {
-      if (round > 0) yield* this.pause({ duration: electionTimeouts(this.#root, TIMEOUTS.backupRetry) });
+      if (round > 0) yield* this.pauseBeforeRetry();
       if (beforeRound !== undefined) yield* beforeRound(round === ROUNDS - 1);
       yield* together(
         left.map((name) => () => this.#attempt(name, body, failures)),

@@ -31,7 +31,10 @@ export interface JobContext {
   readonly group: number;
   /** The caller's first chunk. */
   readonly first: Uint8Array;
+  readonly from: MemberId;
   readonly run: AbortableCall;
+  /** When the caller's latest chunk or ping has arrived. */
+  heardAt(): Micros;
   /** Replies, and returns the caller's next chunk. */
   reply(data: Uint8Array): Task<Uint8Array>;
 }
@@ -160,7 +163,7 @@ export class Transfers {
         this.#reply(from, job.request, "more", data);
       });
     runTask(
-      () => this.#jobs[request.job]({ group: request.subject, first, run, reply }),
+      () => this.#jobs[request.job]({ group: request.subject, first, from, run, reply, heardAt: () => job.heardAt }),
       (error, last) => {
         this.#running.delete(key);
         this.#reply(from, job.request, last === null ? "failed" : "done", last ?? encodeUtf8Lossy(error?.message ?? ""));

@@ -67,6 +67,11 @@ export class HostProtocol {
     return Math.max(this.#listed, this.#resources.directory?.hasProtocolMark === true ? FEATURES.protocolRecord : 0);
   }
 
+  /** Whether the hosts have a binding agreement that the list does not show yet. */
+  get isRecordDue(): boolean {
+    return this.#binding > this.#listed;
+  }
+
   /** The version that every host must speak, or 0. */
   get #binding(): number {
     const version = this.#usesNewFormats ? this.version : this.#recorded;

@@ -85,6 +85,8 @@ export const TIMEOUTS = {
   restoreStop: 30,
   /** After this time, the leader of group 0 drops the reservations of a host that is down. */
   orphanedReservation: 10,
+  /** After this time, the leader of group 0 ends the hold of a host that is down. Creations wait meanwhile. */
+  orphanedHold: 2,
   /** How long a restored group may take to elect a leader, once it is loaded. */
   restoredElection: 60,
 } as const;

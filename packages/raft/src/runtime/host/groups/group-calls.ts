@@ -16,6 +16,7 @@ import type { AbortableCall } from "../../process/abortable-call.js";
 import { attempt, startCall } from "../../process/abortable-call.js";
 import type { Task } from "../../task.js";
 import type { GroupCensus } from "../common/group-census.js";
+import { awaitRelease } from "../common/hold-waits.js";
 import { listOf, type Root, requestList, started } from "../common/host-view.js";
 import { isBeingRemoved } from "../common/marked-hosts.js";
 import { awaitRestore } from "../common/restore-waits.js";
@@ -101,6 +102,7 @@ export class GroupCalls<Machine extends StateMachine> {
         if (outcome === "made" || outcome === "exists" || outcome === "sharded") return number;
         if (outcome === "removing") yield* this.awaitRemoval(call, name, number);
         else if (outcome === "restoring") yield* awaitRestore(call, root, name);
+        else if (outcome === "held") yield* awaitRelease(call, root);
         // After `hostRetiring`, this host's list includes the retirement, so the next choice avoids that host.
         else if (outcome !== "hostRetiring") throw numbersUsedUp(name);
       } catch (error) {
@@ -198,7 +200,8 @@ export class GroupCalls<Machine extends StateMachine> {
         if (successor === null || successor.group > index) return { group, unconfirmed };
         // `force` only says that the voters of the old group are lost.
         isForced = false;
-      } else if (listOf(started(root)).awaitsRestore(name)) yield* awaitRestore(call, root, name);
+      } else if (outcome === "held") yield* awaitRelease(call, root);
+      else if (listOf(started(root)).awaitsRestore(name)) yield* awaitRestore(call, root, name);
       else throw invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name });
     }
   }

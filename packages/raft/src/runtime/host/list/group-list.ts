@@ -8,6 +8,7 @@
  *
  * A group that is being removed (../groups/removals.ts) is no longer listed: only its name stays taken, until the group is
  * *freed*. Nor is a group that is being restored listed yet (reservations.ts, which has the commands 11 to 16).
+ * A backup delays all such changes while it holds the list (list-hold.ts, which has the commands 20 to 22).
  *
  * Commands: kind u8 (1 create, 2 remove at once, 4 begin to remove), and the name as text, or for create a record (`writeGroup`); kind u8
  * (3 place), and a `PlacementAt`; or kind u8 (5 free), and a u32 for each group. Result: outcome u8, group u32.
@@ -29,6 +30,7 @@ import { supports } from "../../wire/features.js";
 import { flag, listOf, oneOf, optional, struct, text, u8, u64 } from "../../wire/fields.js";
 import { MAX_MEMBER_ID_BYTES } from "../../wire/messages.js";
 import { type GroupName, type GroupRecord, readGroup, writeGroup } from "./group-record.js";
+import { changeHold, HOLD, type ListHold, listHold, RELEASE, RENEW } from "./list-hold.js";
 import { type PlacedHost, type Placement, STAGES } from "./placement.js";
 import { Reservations } from "./reservations.js";
 import { isShard } from "./shards.js";
@@ -64,6 +66,7 @@ const OUTCOMES = [
   "removing",
   "restoring",
   "sharded",
+  "held",
 ] as const;
 export type ListOutcome = (typeof OUTCOMES)[number];
 
@@ -186,6 +189,7 @@ export class GroupList implements StateMachine {
   placementRevision: Index = 0;
   /** The peer protocol version that every host must speak (../common/host-protocol.ts), or 0. It never falls. */
   protocol = 0;
+  hold: ListHold | null = null;
   /** By the index of their commands. */
   readonly marks = new Map<Index, RemovalMark>();
   readonly names = new TakenNames();
@@ -196,6 +200,7 @@ export class GroupList implements StateMachine {
     findRemoving: (name) => this.findRemoving(name),
     has: (group) => this.has(group),
     admits: (voter) => this.#admits(voter),
+    isHeld: () => this.hold !== null,
     add: (record) => this.#add(record),
     beginRemoval: (record) => {
       this.#unlist(record);
@@ -344,10 +349,21 @@ export class GroupList implements StateMachine {
       case PROTOCOL:
         this.protocol = Math.max(this.protocol, reader.u16());
         return encodeOutcome("recorded", 0);
+      case HOLD:
+      case RENEW:
+      case RELEASE:
+        return this.#changeHold(kind, index, reader);
     }
     const reserved = this.reservations.execute(kind, index, reader);
     if (reserved === null) throw new DecodeError("has an unknown type");
     return encodeOutcome(...reserved);
+  }
+
+  #changeHold(kind: number, index: Index, reader: ByteReader): Uint8Array {
+    if (!supports({ version: this.protocol }, "holds")) throw new DecodeError("has a hold too early");
+    const [outcome, hold] = changeHold(this.hold, kind, index, reader);
+    this.hold = hold;
+    return encodeOutcome(outcome, 0);
   }
 
   #create(index: Index, reader: ByteReader): Uint8Array {
@@ -363,6 +379,7 @@ export class GroupList implements StateMachine {
     if (created.founding.voters.length === 0 || created.name === "") throw new DecodeError("lists no members");
     if (index > MAX_GROUP) return encodeOutcome("tooMany", 0);
     if (!created.founding.voters.every((id) => this.#admits(id))) return encodeOutcome("hostRetiring", 0);
+    if (this.hold !== null) return encodeOutcome("held", 0);
     this.#add(created);
     return encodeOutcome("made", index);
   }
@@ -379,6 +396,7 @@ export class GroupList implements StateMachine {
     if (removing !== undefined) return encodeOutcome("removing", removing.group);
     const record = this.#byName.get(name);
     if (record === undefined) return encodeOutcome("unknown", 0);
+    if (this.hold !== null) return encodeOutcome("held", 0);
     this.#unlist(record);
     if (kind === BEGIN_REMOVAL) {
       this.#addRemoving(record);
@@ -429,6 +447,7 @@ export class GroupList implements StateMachine {
       removing: [...this.#removing.values()],
       marks: [...this.marks],
       protocol: this.protocol,
+      hold: this.hold,
       reserved: this.reservations.sections(),
     });
   }
@@ -448,6 +467,7 @@ export class GroupList implements StateMachine {
     if (kind === BEGIN_REMOVAL) for (const record of this.#readGroups(reader, reader.u32())) this.#addRemoving(record);
     else if (kind === MARK) this.marks.set(reader.u64(), removalMark.read(reader));
     else if (kind === PROTOCOL) this.protocol = reader.u16();
+    else if (kind === HOLD) this.hold = listHold.read(reader);
     else if (!this.reservations.restoreSection(kind, reader)) throw new DecodeError("has an unknown section");
   }
 
@@ -464,12 +484,13 @@ interface Contents {
   readonly removing: readonly GroupRecord[];
   readonly marks: readonly (readonly [Index, RemovalMark])[];
   readonly protocol: number;
+  readonly hold: ListHold | null;
   /** Each starts with its kind. */
   readonly reserved: readonly Uint8Array[];
 }
 
 /** An empty list has one chunk too, which carries its index. */
-function* chunksOf({ knownThrough, groups, placed, marks, protocol, removing, reserved }: Contents): Iterable<Uint8Array> {
+function* chunksOf({ knownThrough, groups, placed, marks, protocol, hold, removing, reserved }: Contents): Iterable<Uint8Array> {
   for (let from = 0; from === 0 || from < groups.length; from += GROUPS_PER_CHUNK) {
     const writer = new ByteWriter();
     writer.u64(knownThrough);
@@ -478,6 +499,7 @@ function* chunksOf({ knownThrough, groups, placed, marks, protocol, removing, re
     yield writer.finish();
   }
   if (protocol > 0) yield sectionOf(knownThrough, PROTOCOL, (writer) => writer.u16(protocol));
+  if (hold !== null) yield sectionOf(knownThrough, HOLD, (writer) => listHold.write(writer, hold));
   for (const section of reserved) yield sectionOf(knownThrough, section[0] ?? 0, (writer) => writer.raw(section.subarray(1)));
   for (const [index, mark] of marks)
     yield sectionOf(knownThrough, MARK, (writer) => {

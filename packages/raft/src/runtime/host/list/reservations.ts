@@ -100,6 +100,7 @@ export interface Names {
   findRemoving(name: string): GroupRecord | null;
   has(group: number): boolean;
   admits(voter: MemberId): boolean;
+  isHeld(): boolean;
   add(record: GroupRecord): void;
   beginRemoval(record: GroupRecord): void;
   /** The hosts must delete what they have of this group. */
@@ -200,6 +201,7 @@ export class Reservations {
     if (reservation === undefined) return [this.#list.has(group) ? "made" : "unknown", 0];
     const { record, part, isFilled } = reservation;
     if (!isFilled && !this.#isAdmitted(record)) return ["hostRetiring", 0];
+    if (!isFilled && this.#list.isHeld()) return ["held", 0];
     if (part !== null) this.restore?.done.add(part.position);
     this.#set({ ...reservation, isFilled: true });
     const listed = this.#list.find(record.name);
