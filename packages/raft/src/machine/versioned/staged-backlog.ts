@@ -3,7 +3,7 @@
 import { NONE } from "../values/change.js";
 import type { Backlog, Item } from "./backlog.js";
 import type { Cell } from "./cell.js";
-import type { BacklogName, Step } from "./steps.js";
+import type { BacklogName, Create, Step } from "./steps.js";
 
 /** A list whose items last until their entries are applied. */
 export class Unapplied<Each> {
@@ -43,7 +43,7 @@ class Staged {
   /** Only repairs rewrite events, so these need not expire. */
   rewritten: Map<number, Item> | null = null;
 
-  constructor({ nextId, items, bytes }: Backlog) {
+  constructor({ items, bytes }: Backlog, nextId: number) {
     this.nextId = nextId;
     this.count = items.size;
     this.bytes = bytes;
@@ -67,6 +67,8 @@ export class StagedBacklog {
   #events: Staged | null = null;
   /** The unapplied timers that are due before all later ones. */
   #earliest: Item[] | null = null;
+  /** The latest creation sets the counters. The applied cell cannot, because a shard may forget it before that is applied. */
+  #creation: Create | null = null;
 
   constructor(cell: { readonly base: Cell }) {
     this.#cell = cell;
@@ -82,8 +84,8 @@ export class StagedBacklog {
   }
 
   #staged(backlog: BacklogName): Staged {
-    if (backlog === "timers") this.#timers ??= new Staged(this.#cell.base.timers);
-    else this.#events ??= new Staged(this.#cell.base.events);
+    if (backlog === "timers") this.#timers ??= new Staged(this.#cell.base.timers, this.nextId(backlog));
+    else this.#events ??= new Staged(this.#cell.base.events, this.nextId(backlog));
     return (backlog === "timers" ? this.#timers : this.#events) as Staged;
   }
 
@@ -95,7 +97,9 @@ export class StagedBacklog {
   }
 
   nextId(backlog: BacklogName): number {
-    return (backlog === "timers" ? this.#timers : this.#events)?.nextId ?? this.#cell.base[backlog].nextId;
+    const { base } = this.#cell;
+    if (backlog === "timers") return this.#timers?.nextId ?? this.#creation?.nextTimerId ?? base.timers.nextId;
+    return this.#events?.nextId ?? this.#creation?.nextEventId ?? base.events.nextId;
   }
 
   count(backlog: BacklogName): number {
@@ -111,6 +115,7 @@ export class StagedBacklog {
     if (step.kind === "add") this.#add(step, tick, stamp);
     else if (step.kind === "remove") this.#remove(step.backlog, step.id, tick);
     else if (step.kind === "rewrite") this.#rewrite(step.id, step.message);
+    else if (step.kind === "create") this.#creation = step;
     else if (step.kind === "destroy") {
       const timers = this.#staged("timers");
       Object.assign(timers, { firstId: timers.nextId, count: 0, bytes: 0 });

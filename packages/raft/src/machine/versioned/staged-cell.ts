@@ -71,6 +71,7 @@ export class StagedCell {
       this.#pending = Object.assign(new PendingTree(), { applied: this.#pending.applied });
       this.#createdAt = tick;
       this.isMissing = false;
+      this.backlog.record(creation, tick, stamp);
     }
     this.#pending.tick = tick;
     for (const change of changes) this.#pending.stage(this.root, change);
