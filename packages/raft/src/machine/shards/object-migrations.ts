@@ -5,7 +5,8 @@
  *    can be rolled back.
  * 2. A command or a timer first migrates its object. A pass in the background takes the others, starting with those that have events.
  * 3. A failed migration changes nothing, and fails only its object's calls. The next leader tries again.
- * 4. A large object is a *job*, which takes many batches. There is one at a time, and nothing else changes its object meanwhile.
+ * 4. A migration that emits events would unpack the whole shard, so the pass and the timers then keep pace with the handlers.
+ * 5. A large object is a *job*, which takes many batches. There is one at a time, and nothing else changes its object meanwhile.
  */
 import { type PathRecord, pendingMigration } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
@@ -28,6 +29,8 @@ import { isDestroyedAt, nameAt, versionAt } from "./record.js";
 /** While the version has not risen, commands wait until the migration has failed on this many objects, or on all. */
 const MAX_TRIALS = 64;
 const MAX_REMEMBERED = 1024;
+/** Half of what a shard allows, which leaves space for the events of commands. */
+const MAX_OBJECTS_WITH_EVENTS = 5000;
 
 /** An object that a restore has sent to the leader. */
 export interface Received {
@@ -72,6 +75,9 @@ class Progress {
   pass: Iterator<string | null, void> | null = null;
   /** False once a pass has begun, unless that has skipped an object. */
   needsPass = true;
+  /** Whether the pass has left the objects that had events behind. Their handlers cannot start before it has migrated them. */
+  isScanning = false;
+  hasEmitted = false;
 
   constructor(version: number, isTrial: boolean) {
     this.version = version;
@@ -131,8 +137,14 @@ export class ObjectMigrations {
   }
 
   get hasWork(): boolean {
-    const { version, wanted, pass, needsPass } = this.#progress;
-    return this.#job !== null || ((wanted.size > 0 || pass !== null || needsPass) && this.#applied.lowestVersion < version);
+    const { version, wanted, pass, needsPass, isScanning } = this.#progress;
+    const mayPass = pass === null ? needsPass : !(isScanning && this.awaitsHandlers);
+    return this.#job !== null || ((wanted.size > 0 || mayPass) && this.#applied.lowestVersion < version);
+  }
+
+  /** Whether only calls may have an object without events migrated now. */
+  get awaitsHandlers(): boolean {
+    return this.#progress.hasEmitted && this.#applied.withEvents.size >= MAX_OBJECTS_WITH_EVENTS;
   }
 
   /** Whether a call is waiting for that work. */
@@ -219,15 +231,17 @@ export class ObjectMigrations {
   }
 
   #nextOfPass(progress: Progress): string | null {
-    if (progress.pass === null) [progress.pass, progress.needsPass] = [this.#objectsBelow(progress.version), false];
+    if (progress.pass === null) [progress.pass, progress.needsPass] = [this.#objectsBelow(progress), false];
     const { done, value } = progress.pass.next();
     if (done === true) progress.pass = null;
     return value ?? null;
   }
 
-  *#objectsBelow(version: number): Generator<string | null, void> {
-    const applied = this.#applied;
-    const found = [...applied.objects.withEvents.keys()];
+  *#objectsBelow(progress: Progress): Generator<string | null, void> {
+    const [applied, { version }, found] = [this.#applied, progress, [] as string[]];
+    progress.isScanning = false;
+    yield* Array.from(applied.objects.withEvents.keys());
+    progress.isScanning = true;
     const steps = applied.objects.scan({
       page: () => true,
       record(bytes, at) {
@@ -292,6 +306,7 @@ export class ObjectMigrations {
     const [progress, rewrite, copy] = [this.#progress, this.#rewrite(isLarge), copyOf(cell)];
     for (const steps of [migrate(rewrite, copy, this.#applied.versionOf(cell), progress.version), stepsOf(rewrite, copy)])
       for (const step of steps) {
+        progress.hasEmitted ||= !progress.isTrial && copy.events.nextId > cell.events.nextId;
         yield progress.isTrial ? null : step;
         rewrite.budget?.check();
       }

@@ -26,6 +26,8 @@ import {
 
 /** Roughly what a small cell costs in the heap, including the garbage that a larger heap collects later. */
 const CELL_WEIGHT = 8192;
+/** One step packs cells of about this weight. After a sweep, all that are too large may be due for another attempt. */
+const WEIGHT_PER_TRIM = 1024 * 1024;
 /** A step of a scan, or a call of `tidy`, reads this many pages. */
 const PAGES_PER_STEP = 32;
 
@@ -95,7 +97,7 @@ export class ObjectStore {
     if (known !== undefined) return this.#touch(known);
     const record = this.pages.take(name);
     if (record === null) return null;
-    const cell = unpack(this.#codec, name, record);
+    const cell = this.#unpack(name, record);
     const keys = cell.keys.size;
     cell.keys.sweep(this.sweptBefore);
     if (cell.isEmpty) return null;
@@ -124,6 +126,13 @@ export class ObjectStore {
   append(records: Uint8Array): void {
     this.pages.append(records);
     for (let at = 0; at < records.length; at += lengthAt(records, at)) this.#countRecord(records, at, 1);
+  }
+
+  /** For a restore, which has found that the cell cannot be packed. */
+  appendCell(cell: Cell): void {
+    const unpacked = this.add(cell);
+    this.#setAside(unpacked);
+    if (cell.events.items.size === 0) this.#resize(unpacked, MAX_RECORD_BYTES);
   }
 
   delete(name: string): void {
@@ -183,10 +192,10 @@ export class ObjectStore {
     this.#tidyFrom = all[index]?.from ?? null;
   }
 
-  /** Packs cells until the others fit the budget. */
-  trim(): void {
-    const budget = this.#budget();
-    for (let oldest = this.#recent.first; oldest !== null && this.#weight > budget; oldest = this.#recent.first) {
+  /** Packs cells until the others fit the budget, or `maxWeight` has been freed. */
+  trim(maxWeight = WEIGHT_PER_TRIM): void {
+    const target = Math.max(this.#budget(), this.#weight - maxWeight);
+    for (let oldest = this.#recent.first; oldest !== null && this.#weight > target; oldest = this.#recent.first) {
       const { cell, wakeAt } = oldest;
       const record = oldest.record ?? this.#tryPacking(cell);
       if (record === null) this.#setAside(oldest);
@@ -220,10 +229,13 @@ export class ObjectStore {
     let isOver = false;
     for (let index = this.pages.indexOf(start); index < all.length && !isOver; index += 1) {
       const page = all[index] as Page;
+      isOver = page.from > start && !page.from.startsWith(prefix);
       for (let at = offsetOf(page, start); at < page.used && !isOver; at += lengthAt(page.bytes, at)) {
+        // The limit does not count these, so decoding their names could take long.
+        if (isDestroyedAt(page.bytes, at)) continue;
         const name = nameAt(page.bytes, at);
         isOver = !name.startsWith(prefix);
-        if (!isOver && name > after && !isDestroyedAt(page.bytes, at)) isOver = found.push(name) === limit;
+        if (!isOver && name > after) isOver = found.push(name) === limit;
       }
     }
     for (const [name, { cell }] of this.unpacked)
@@ -231,9 +243,19 @@ export class ObjectStore {
     return found.sort().slice(0, limit);
   }
 
+  /** A query survives an error of the codec, so the object must not be lost. */
+  #unpack(name: string, record: Uint8Array): Cell {
+    try {
+      return unpack(this.#codec, name, record);
+    } catch (error) {
+      this.#insert(name, record, deadlineAt(record, 0));
+      throw error;
+    }
+  }
+
   #keep(cell: Cell, record: Uint8Array | null): Unpacked {
-    this.trim();
     const unpacked = new Unpacked(cell, record);
+    this.trim(2 * (CELL_WEIGHT + unpacked.bytes));
     this.unpacked.set(cell.name as string, unpacked);
     this.#unpackedBytes += unpacked.bytes;
     return this.#touch(unpacked);

@@ -84,6 +84,7 @@ export class ShardLeader extends Leader<AppliedShard> {
   }
 
   #prepareForTimer(batch: CommandBatch, staged: StagedCell): "ready" | "busy" | "failed" {
+    if (this.#migrations.awaitsHandlers && this.applied.isBehind(staged.base)) return "failed";
     const admission = batch.isBusy(staged) ? BUSY : this.#migrations.admit(staged, batch.stopwatch);
     if (admission === null) return "ready";
     if ("message" in admission) return admission === BUSY ? "busy" : "failed";

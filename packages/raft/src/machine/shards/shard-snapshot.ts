@@ -1,6 +1,7 @@
 /**
- * The objects in a shard's snapshot: first the records of all that can be packed, in order, and then the others. A new leader resumes
- * the transfer only of an identical snapshot, so the bytes depend neither on what a member has packed, nor on its page boundaries.
+ * The objects in a shard's snapshot: chunks with the records of all that can be packed, in order, and the others between those chunks. A
+ * new leader resumes the transfer only of an identical snapshot, so the bytes depend neither on what a member has packed, nor on its page
+ * boundaries.
  */
 import { ByteWriter } from "../../core/bytes.js";
 import type { MachineCodec } from "../values/codec.js";
@@ -13,10 +14,13 @@ import { lengthAt, pack } from "./record.js";
 /** A chunk ends with the record that brings it to this size. */
 const CHUNK_BYTES = 128 * 1024;
 
+/** Consecutive whole records, or an object that cannot be packed. */
+type Run = Uint8Array | CellContents;
+
 interface Captured {
   readonly name: string;
   /** Its record, if it has not changed since it was unpacked. */
-  readonly object: Uint8Array | CellContents;
+  readonly object: Run;
 }
 
 /** Captures everything that can change before it returns. */
@@ -28,34 +32,24 @@ export function captureObjects(codec: MachineCodec, store: ObjectStore): Iterabl
   }));
   const { sweptBefore } = store;
   return (function* () {
-    const large: CellContents[] = [];
-    const recordOf = (object: Captured["object"]): Uint8Array | null => {
-      if (object instanceof Uint8Array) return object;
-      const bytes = pack(object, (state) => codec.encode(state));
-      if (bytes === null) large.push(object);
-      else object.state?.release();
-      return bytes;
-    };
     cells.sort((a, b) => (a.name < b.name ? -1 : 1));
     try {
-      yield* chunksOf(merged(pages, sweptBefore, cells, recordOf));
+      yield* chunksOf(codec, merged(codec, pages, sweptBefore, cells));
     } finally {
       release();
-    }
-    for (const cell of large) {
-      yield* objectRecords(cell);
-      if (cell.state !== null) yield* treeRecords(codec, cell.state, false);
     }
   })();
 }
 
-/** Yields runs of whole records, in order. Each is valid only until the next one is taken. */
-function* merged(
-  pages: readonly Page[],
-  cutoff: number,
-  cells: readonly Captured[],
-  recordOf: (object: Captured["object"]) => Uint8Array | null,
-): Generator<Uint8Array | null, void> {
+function runOf(codec: MachineCodec, object: Run): Run {
+  if (object instanceof Uint8Array) return object;
+  const bytes = pack(object, (state) => codec.encode(state));
+  if (bytes !== null) object.state?.release();
+  return bytes ?? object;
+}
+
+/** Yields the runs in order. Each is valid only until the next one is taken. */
+function* merged(codec: MachineCodec, pages: readonly Page[], cutoff: number, cells: readonly Captured[]): Generator<Run, void> {
   let next = 0;
   for (const [index, page] of pages.entries()) {
     const [bytes, until] = [sweptRecords(page, cutoff), pages[index + 1]?.from];
@@ -63,18 +57,24 @@ function* merged(
     for (let cell = cells[next]; cell !== undefined && (until === undefined || cell.name < until); cell = cells[++next]) {
       const end = offsetOf({ bytes, used: bytes.length }, cell.name, at);
       yield bytes.subarray(at, end);
-      yield recordOf(cell.object);
+      yield runOf(codec, cell.object);
       at = end;
     }
     yield bytes.subarray(at);
   }
-  for (const { object } of cells.slice(next)) yield recordOf(object);
+  for (const { object } of cells.slice(next)) yield runOf(codec, object);
 }
 
-function* chunksOf(runs: Iterable<Uint8Array | null>): Generator<Uint8Array, void> {
+function* chunksOf(codec: MachineCodec, runs: Iterable<Run>): Generator<Uint8Array, void> {
   let writer = new ByteWriter();
-  for (let run of runs)
-    while (run !== null && run.length > 0) {
+  for (let run of runs) {
+    // Each such object ends a step, because the attempts to pack many in a row would block for long.
+    if (!(run instanceof Uint8Array)) {
+      yield* objectRecords(run);
+      if (run.state !== null) yield* treeRecords(codec, run.state, false);
+      continue;
+    }
+    while (run.length > 0) {
       let end = run.length;
       if (writer.length + end > CHUNK_BYTES) for (end = 0; writer.length + end < CHUNK_BYTES;) end += lengthAt(run, end);
       writer.raw(run.subarray(0, end));
@@ -84,5 +84,6 @@ function* chunksOf(runs: Iterable<Uint8Array | null>): Generator<Uint8Array, voi
       writer = new ByteWriter(CHUNK_BYTES + 1024);
       yield chunk;
     }
+  }
   if (writer.length > 0) yield record(RECORD.packed, writer.finish());
 }

@@ -129,6 +129,10 @@ export class Shard extends BaseMachine implements AppliedShard, ShardPort {
     return object === undefined ? null : (this.objects.get(object)?.cell ?? null);
   }
 
+  packedBytesOf(object: string): number {
+    return this.objects.unpacked.get(object)?.record?.length ?? 0;
+  }
+
   get withEvents(): ReadonlyMap<CellName, Cell> {
     return this.objects.withEvents;
   }
@@ -263,7 +267,7 @@ export class Shard extends BaseMachine implements AppliedShard, ShardPort {
     if (last) this.#restoring = null;
     reader.push(new Uint8Array(chunk), last);
     if (!last) return;
-    for (const cell of large) objects.add(cell);
+    for (const cell of large) objects.appendCell(cell);
     this.objects = objects;
     this.restoreFrom(reader);
   }

@@ -34,6 +34,8 @@ export interface Applied extends Pick<Executor, "code" | "nextMigration" | "refu
   onEvents: ((object: CellName) => void) | null;
   /** A shard may unpack the cell, and replaces it with an equal one when it has packed it again. */
   cellOf(object: CellName): Cell | null;
+  /** The size of an object's record, if other members probably have to unpack that before they can change the object. */
+  packedBytesOf?(object: string): number;
   /** The cells that have events. A shard never packs those. */
   readonly withEvents: ReadonlyMap<CellName, Cell>;
   /** Whether an object in a shard must be migrated before any code may see it. */

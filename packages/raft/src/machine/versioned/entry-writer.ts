@@ -11,6 +11,8 @@ import type { Pipeline } from "./pipeline.js";
 
 /** Members pause only between entries, so a batch entry is closed at this size. */
 const FULL_BYTES = 64 * 1024;
+/** For the same reason, it is closed once applying it means unpacking this much. */
+const FULL_PACKED_BYTES = 512 * 1024;
 
 export interface WriterParts {
   readonly applied: Applied;
@@ -30,6 +32,8 @@ export class EntryWriter {
   #open: BatchEncoder | null = null;
   #closed: { readonly entries: Uint8Array[]; readonly counts: number[] } = { entries: [], counts: [] };
   #closedBytes = 0;
+  /** Of the objects in the open entry. */
+  #packedBytes = 0;
 
   constructor(parts: WriterParts) {
     this.#parts = parts;
@@ -53,7 +57,9 @@ export class EntryWriter {
       this.#open = open;
     }
     pipeline.stage(command);
-    if (this.#open.count === MAX_SLOTS || this.#open.minSize >= FULL_BYTES) this.#close();
+    if (command.object !== undefined) this.#packedBytes += applied.packedBytesOf?.(command.object) ?? 0;
+    if (this.#open.count === MAX_SLOTS || this.#open.minSize >= FULL_BYTES || this.#packedBytes >= FULL_PACKED_BYTES)
+      this.#close();
     return null;
   }
 
@@ -104,6 +110,7 @@ export class EntryWriter {
   #close(): void {
     const open = this.#open;
     this.#open = null;
+    this.#packedBytes = 0;
     if (open !== null) this.#seal(open.finish(this.#parts.pipeline.link, this.#parts.arena), open.count);
   }
 

@@ -1,0 +1,136 @@
+/** No step of a shard takes longer, and no backlog grows further, because the shard has more or larger objects. */
+import { expect, test } from "vitest";
+import { defineMachine, type MachineCodec } from "../../src/index.js";
+import type { Shard } from "../../src/machine/shards/shard.js";
+import { defaultCodec } from "../../src/machine/values/codec.js";
+import { withKey } from "../../src/machine/values/messages.js";
+import { keyOf } from "../../src/machine/versioned/pending.js";
+import { type LeaderContext, PLAIN_SLOT } from "../../src/runtime/api/executor.js";
+import { KIND } from "../../src/runtime/api/object-kinds.js";
+import { NO_LIMIT } from "../../src/runtime/api/time-limit.js";
+import { encodeBuiltIn } from "../../src/runtime/wire/built-in-calls.js";
+import { addressed } from "../../src/runtime/wire/object-calls.js";
+import { LocalLeader, restored } from "./local.js";
+
+const MIB = 2 ** 20;
+const STEPS_PER_SLICE = 100;
+const slices: LeaderContext["slices"] = {
+  run(_limit, step) {
+    for (let left = STEPS_PER_SLICE; left > 0 && step(NO_LIMIT);) left -= 1;
+    return null;
+  },
+};
+
+/** Its codec counts the bytes that it handles, which stand for the time of a step. */
+function fileOf(more = {}) {
+  const meter = { bytes: 0, isBroken: false };
+  const count = (bytes: Uint8Array) => {
+    if (meter.isBroken) throw new Error("out of order");
+    meter.bytes += bytes.length;
+    return bytes;
+  };
+  const codec: MachineCodec = {
+    encode: (value) => count(defaultCodec.encode(value)),
+    decode: (bytes) => defaultCodec.decode(count(bytes)),
+  };
+  const definition = defineMachine({
+    version: 1,
+    codec,
+    initial: { text: "", touches: 0 },
+    commands: {
+      write(state, length: number) {
+        state.text = "x".repeat(length);
+      },
+      touch: (state) => ++state.touches,
+      touchIn(_state, ms: number) {
+        this.after(ms, "touch");
+      },
+    },
+    ...more,
+  });
+  const shardOf = (budget: number) => () => definition[KIND].createShard(() => budget) as Shard & never;
+  return {
+    meter,
+    shardOf,
+    leaderOf: (shard: Shard, now = () => 0) =>
+      new LocalLeader(definition, shard as never, { allReadFormat4: () => true, maxEntryBytes: MIB, now, slices }),
+    call: (name: number, command: "write" | "touch" | "touchIn", argument = 0, key?: string) => {
+      const bytes = definition.prepare(command as "write", argument).command;
+      return addressed(`${name}`, true, key === undefined ? bytes : withKey(key, bytes));
+    },
+    costOf(step: () => unknown): number {
+      const before = meter.bytes;
+      step();
+      return meter.bytes - before;
+    },
+  };
+}
+const upTo = (length: number) => Array.from({ length }, (_, index) => index);
+
+test("one entry unpacks a limited number of bytes, however small its commands are", () => {
+  const { shardOf, leaderOf, call, costOf } = fileOf();
+  const local = leaderOf(shardOf(0)());
+  local.run(upTo(100).map((name) => call(name, "write", 60_000)));
+  const batch = local.leader.begin();
+  expect([...batch.own]).toEqual([]);
+  for (const name of upTo(100)) batch.add(call(name, "touch"), PLAIN_SLOT);
+  expect(Math.max(...batch.take().entries.map((entry) => costOf(() => local.apply([entry]))))).toBeLessThan(2 * MIB);
+});
+
+test("objects that are too large to pack slow down no step of a snapshot, a restore or a sweep", () => {
+  const { shardOf, leaderOf, call, costOf } = fileOf({ limits: { keyMs: 1000 } });
+  let now = 0;
+  const shard: Shard = shardOf(0)();
+  const local = leaderOf(shard, () => now);
+  local.run(upTo(100).map((name) => call(name, "write", 70_000, "key")));
+  const [steps, chunks, costs] = [shard.snapshot()[Symbol.iterator](), [] as Uint8Array[], [] as number[]];
+  const save = () => chunks.push(...[steps.next().value].filter((chunk) => chunk !== undefined));
+  while (costs.length === chunks.length) costs.push(costOf(save));
+  const copy: Shard = shardOf(0)();
+  const restoring = chunks.map((chunk) => costOf(() => copy.restore(chunk, chunk === chunks.at(-1))));
+  const sweeping = upTo(3).map(() => {
+    now += 1001;
+    return costOf(() => local.apply(local.batch()));
+  });
+  expect([copy.status().objects?.count, shard.cellOf("7")?.keys.size]).toEqual([100, 0]);
+  for (const each of [costs, restoring, sweeping]) expect.soft(Math.max(...each)).toBeLessThan(2 * MIB);
+});
+
+test("an object stays in its shard if the codec throws while it is unpacked", () => {
+  const { shardOf, leaderOf, call, meter } = fileOf();
+  const shard: Shard = shardOf(0)();
+  leaderOf(shard).run([call(1, "write", 3)]);
+  meter.isBroken = true;
+  expect(() => shard.cellOf("1")).toThrow("out of order");
+  meter.isBroken = false;
+  expect(shard.cellOf("1")?.tree.root).toEqual({ text: "xxx", touches: 0 });
+});
+
+test("a migration that emits events waits for their handlers, also if timers are due", () => {
+  const COUNT = 5400;
+  const first = fileOf();
+  const old = first.leaderOf(first.shardOf(MIB)()).settle();
+  const batch = old.leader.begin();
+  for (const name of upTo(COUNT)) batch.add(first.call(name, name % 10 === 0 || name >= 5000 ? "touchIn" : "touch"), PLAIN_SLOT);
+  old.apply(batch.take().entries);
+  function announce(this: { emit(name: string, payload: null): void }): void {
+    this.emit("indexed", null);
+  }
+  const { shardOf, leaderOf } = fileOf({ version: 2, migrations: { 2: announce } });
+  const shard = restored(shardOf(MIB), old.machine) as unknown as Shard;
+  const local = leaderOf(shard).settle();
+  expect(shard.withEvents.size).toBeLessThanOrEqual(5000 + 2 * STEPS_PER_SLICE);
+  let handled = 0;
+  while (shard.withEvents.size > 0) {
+    const acknowledging = local.leader.begin();
+    const own = [...acknowledging.own].filter((entry) => entry !== null);
+    for (const [name, cell] of shard.withEvents) {
+      const events = Array.from(cell.events.items.values(), (event) => ({ id: event.id, key: keyOf(event) }));
+      acknowledging.add(addressed(name as string, false, encodeBuiltIn({ kind: "acknowledge", events })), PLAIN_SLOT);
+      handled += events.length;
+    }
+    local.apply([...own, ...acknowledging.take().entries]);
+    local.settle();
+  }
+  expect([handled, shard.status().objects?.unmigrated]).toEqual([COUNT, 0]);
+});
