@@ -53,12 +53,14 @@ export const SUITES = {
       "every kind of member is backed up, restored, recovered and replaced, and mistakes are repaired as the messages advise",
     notes:
       "No acknowledged write may be lost. Also cuts the power at every step of restoring a group, and takes the objects\n" +
-      "example through deploys, a rollback, changes of its hosts and a kill.",
+      "example through deploys, a rollback, changes of its hosts and a kill. Backups of objects that pay each other\n" +
+      "must restore to the exact total.",
     files: [
       `${RAFT}/e2e/drills.slow.test.ts`,
       `${QUORATE}/e2e/drills.slow.test.ts`,
       `${QUORATE}/e2e/mistakes.suite.test.ts`,
       `${RAFT}/runtime/host/restore-group.slow.test.ts`,
+      `${RAFT}/e2e/messages-drill.suite.test.ts`,
       "examples/test/objects-drill.suite.test.ts",
     ],
   },

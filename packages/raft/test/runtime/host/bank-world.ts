@@ -65,7 +65,12 @@ export const account = defineMachine({
 
 export type Accounts = RaftHost<StateMachine, { account: typeof account }>["objects"]["account"];
 /** `deliver` credits the recipient. `sleep` ignores the loss of leadership. */
-export type Handler = (from: string, deliver: () => Promise<unknown>, sleep: (ms: number) => Promise<void>) => Promise<unknown>;
+export type Handler = (
+  from: string,
+  deliver: () => Promise<unknown>,
+  sleep: (ms: number) => Promise<void>,
+  key: string,
+) => Promise<unknown>;
 
 export function shardOf(name: string): string {
   return shardNameOf({ name: `account/${name}`, kind: "account" }, SHARDS);
@@ -116,7 +121,7 @@ export class BankWorld extends BackupWorld implements Disposable {
     accounts.handle(
       {
         paid: ({ to, amount, number }, { name: from, key }) =>
-          this.handler(from, () => accounts(to, { key }).credit(from, amount, number), sleep),
+          this.handler(from, () => accounts(to, { key }).credit(from, amount, number), sleep, key),
       },
       { onError: () => undefined, retryDelayMs: 100, timeoutMs: 8000 },
     );

@@ -1,8 +1,11 @@
 /** Backups as consistent cuts, and restores with shards. test/sim/groups/random-messages.ts adds random faults. */
 import { describe, expect, test } from "vitest";
+import { submitProposal } from "../../../src/runtime/group/requests.js";
 import { encodeManifest, MANIFEST, type Manifest } from "../../../src/runtime/host/backups/manifest.js";
 import { GroupList } from "../../../src/runtime/host/list/group-list.js";
 import type { RaftError } from "../../../src/runtime/index.js";
+import { encodeBuiltIn } from "../../../src/runtime/wire/built-in-calls.js";
+import { addressed } from "../../../src/runtime/wire/object-calls.js";
 import type { Files } from "./backup-world.js";
 import { BankWorld, SHARDS, shardOf } from "./bank-world.js";
 
@@ -61,6 +64,24 @@ describe("a cut", () => {
     const both = ["a", "c"].map((via) => world.with(new Map()).beginBackup(via));
     for (const each of both) await world.ended(each);
     expect(cuts()).toBe(2);
+  });
+
+  test("logs no acknowledgement, even one that a deposed leader has sent", async () => {
+    using world = await bank();
+    const keys: string[] = [];
+    world.handler = (_from, _deliver, _sleep, key) => new Promise(() => void keys.push(key));
+    await world.settled(world.accounts(ADA).pay(BOB, 1));
+    await world.pass(100);
+    const command = addressed(ADA, false, encodeBuiltIn({ kind: "acknowledge", events: [{ id: 1, key: keys[0] ?? "" }] }));
+    const acknowledge = (): unknown => submitProposal(world.node("c", shardOf(ADA)), command, undefined, () => undefined);
+    const pending = async (): Promise<number> => (await world.settled(world.accounts.admin(ADA).events())).length;
+    world.lags.set("c", 200);
+    atStep(world, "capture", acknowledge);
+    await world.ended(world.beginBackup("a"));
+    expect(await pending()).toBe(1);
+    acknowledge();
+    await world.pass(100);
+    expect(await pending()).toBe(0);
   });
 
   test("renews its holds for as long as it needs them", async () => {

@@ -344,4 +344,110 @@ export const EXACTLY_ONCE: readonly Mutant[] = [
       replace: 'error.reason === "shed"',
     },
   ]),
+
+  // Messages: one that is forwarded with its event's key is applied once, however late it is, and even across a backup and a restore.
+  ...bugsIn("packages/raft/src/machine/versioned/key-expiry.ts", "sim/groups/random-messages", [
+    {
+      id: "MS01",
+      title: "the key of a pending event expires",
+      find: "if (!events.some((key) => pending?.has(key))) continue;",
+      replace: "continue;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/routing/senders.ts", "sim/groups/random-messages", [
+    {
+      id: "MS02",
+      title: "a sender that does not respond counts as having no events",
+      find: "(isListed ? yield* pendingIn(routing, name, asked) : null) ?? asked",
+      replace: "(isListed ? yield* pendingIn(routing, name, asked) : null) ?? []",
+    },
+    {
+      id: "MS03",
+      title: "a sender that an open restore has yet to bring counts as having no events",
+      find: "if (list.reservations.restore !== null) return new Set(keys);",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/api/event-delivery.ts", "sim/groups/random-messages", [
+    {
+      id: "MS04",
+      title: "a held group starts event handlers",
+      find: "const isHeld = term.applied.header.hold !== undefined;",
+      replace: "const isHeld = false;",
+    },
+  ]),
+  ...bugsIn(
+    "packages/raft/src/machine/versioned/built-in-commands.ts",
+    { file: "runtime/host/consistent-backup", test: "logs no acknowledgement" },
+    [
+      {
+        id: "MS05",
+        title: "a held group logs acknowledgements",
+        find: "if (pipeline.hold !== undefined && command.events.length > 0) return HELD;",
+        replace: "",
+      },
+    ],
+  ),
+  ...bugsIn("packages/raft/src/machine/versioned/holds.ts", "sim/groups/random-messages", [
+    {
+      id: "MS06",
+      title: "a restored group stays held",
+      find: "if (hold.lineage !== (this.#context.lineage ?? 0)) return 0;",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/backups/cut-source.ts", "sim/groups/random-messages", [
+    {
+      id: "MS07",
+      title: "a group is captured before all groups are held",
+      find: 'if (step === "capture") return yield* capture(run, share, group);',
+      replace: `if (step === "capture") return;
+        if (step === "hold") {
+          yield* hold(share, yield* this.#replicaOf(run, group));
+          return yield* capture(run, share, group);
+        }`,
+    },
+    {
+      id: "MS08",
+      title: "a backup counts as a cut although a hold has lapsed",
+      find: 'throw new Error("its hold has lapsed");',
+      replace: "return;",
+    },
+  ]),
+  ...bugsIn(
+    "packages/raft/src/runtime/host/list/group-list.ts",
+    { file: "runtime/host/consistent-backup", test: "delays creations" },
+    [
+      {
+        id: "MS09",
+        title: "a group is created while a backup holds the list",
+        find: 'if (this.hold !== null) return encodeOutcome("held", 0); this.#add(created);',
+        replace: "this.#add(created);",
+      },
+    ],
+  ),
+  ...bugsIn(
+    "packages/raft/src/runtime/host/backups/cluster-restore.ts",
+    { file: "runtime/host/consistent-backup", test: "a restore with shards" },
+    [
+      {
+        id: "MS10",
+        title: "a kind's shards are restored before one of its grouped objects",
+        find: "if (kind !== null && names.has(name)) blocked.getOrInsert(kind, AFTER_OBJECTS);",
+        replace: "void [name, kind, names];",
+      },
+      {
+        id: "MS11",
+        title: "a restore opens although one of its kinds has a shard from elsewhere",
+        find: "[...existing, ...this.#shardsOfKinds(groups).map(({ name }) => name)]",
+        replace: "existing",
+      },
+      {
+        id: "MS12",
+        title: "an object that a backup has twice is restored from its older copy",
+        find: "duplicates.add(object.name);",
+        replace: "void object;",
+      },
+    ],
+  ),
 ];
