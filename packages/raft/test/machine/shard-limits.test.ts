@@ -14,7 +14,7 @@ import { LocalLeader, restored } from "./local.js";
 
 const MIB = 2 ** 20;
 const STEPS_PER_SLICE = 100;
-const slices: LeaderContext["slices"] = {
+const slices: NonNullable<LeaderContext["slices"]> = {
   run(_limit, step) {
     for (let left = STEPS_PER_SLICE; left > 0 && step(NO_LIMIT);) left -= 1;
     return null;
@@ -48,12 +48,12 @@ function fileOf(more = {}) {
     },
     ...more,
   });
-  const shardOf = (budget: number) => () => definition[KIND].createShard(() => budget) as Shard & never;
+  const shardOf = (budget: number) => () => definition[KIND].createShard(() => budget) as Shard;
   return {
     meter,
     shardOf,
     leaderOf: (shard: Shard, now = () => 0) =>
-      new LocalLeader(definition, shard as never, { allReadFormat4: () => true, maxEntryBytes: MIB, now, slices }),
+      new LocalLeader(definition, shard, { allReadFormat4: () => true, maxEntryBytes: MIB, now, slices }),
     call: (name: number, command: "write" | "touch" | "touchIn", argument = 0, key?: string) => {
       const bytes = definition.prepare(command as "write", argument).command;
       return addressed(`${name}`, true, key === undefined ? bytes : withKey(key, bytes));
@@ -84,7 +84,10 @@ test("objects that are too large to pack slow down no step of a snapshot, a rest
   const local = leaderOf(shard, () => now);
   local.run(upTo(100).map((name) => call(name, "write", 70_000, "key")));
   const [steps, chunks, costs] = [shard.snapshot()[Symbol.iterator](), [] as Uint8Array[], [] as number[]];
-  const save = () => chunks.push(...[steps.next().value].filter((chunk) => chunk !== undefined));
+  function save(): void {
+    const step = steps.next();
+    if (step.done !== true) chunks.push(step.value);
+  }
   while (costs.length === chunks.length) costs.push(costOf(save));
   const copy: Shard = shardOf(0)();
   const restoring = chunks.map((chunk) => costOf(() => copy.restore(chunk, chunk === chunks.at(-1))));

@@ -38,8 +38,8 @@ const clerk = defineMachine({
     },
   },
 });
-const shardOf = (budget: number) => () => clerk[KIND].createShard(() => budget) as Shard & never;
-const leaderOf = (shard: Shard) => new LocalLeader(clerk, shard as never, { allReadFormat4: () => true }).settle();
+const shardOf = (budget: number) => () => clerk[KIND].createShard(() => budget) as Shard;
+const leaderOf = (shard: Shard) => new LocalLeader(clerk, shard, { allReadFormat4: () => true }).settle();
 const bytesOf = (shard: Shard) => Buffer.concat([...shard.snapshot()]).toString("latin1");
 
 function call(name: string, command: "open" | "send" | "ringIn" | "cancel" | "end", token = 0, key?: string): Uint8Array {
@@ -111,5 +111,5 @@ test.each([0, 20_000, Number.POSITIVE_INFINITY])("with a budget of %d, commands 
   vi.setSystemTime(Date.now() + 1000);
   expect([local.settle().warnings, shard.status().timers]).toEqual([[], 0]);
   for (const name of names) expect([...(seen.get(name) ?? [])]).toEqual(sent.get(name));
-  expect(bytesOf(replayed(shardOf(budget === 0 ? Infinity : 0), local.log) as never)).toBe(bytesOf(shard));
+  expect(bytesOf(replayed(shardOf(budget === 0 ? Infinity : 0), local.log) as Shard)).toBe(bytesOf(shard));
 });

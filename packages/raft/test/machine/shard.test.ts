@@ -36,9 +36,9 @@ const cartOf = (version: number, migrations = {}) =>
 type Cart = ReturnType<typeof cartOf>;
 const cart = cartOf(1);
 
-const shardOf = (definition: Cart, budget: number) => () => definition[KIND].createShard(() => budget) as Shard & never;
+const shardOf = (definition: Cart, budget: number) => () => definition[KIND].createShard(() => budget) as Shard;
 const leaderOf = (definition: Cart, shard: Shard) =>
-  new LocalLeader(definition, shard as never, { allReadFormat4: () => true, maxEntryBytes: 2 ** 20 }).settle();
+  new LocalLeader(definition, shard, { allReadFormat4: () => true, maxEntryBytes: 2 ** 20 }).settle();
 const bytesOf = (chunks: Iterable<Uint8Array>) => Array.from(chunks, (chunk) => Buffer.from(chunk).toString("latin1"));
 const stateOf = (shard: Shard, name: string) => plainCopy(shard.cellOf(name)?.tree.draftBase);
 const nameOf = (index: number) => `${["", "a", "ä", "😀", "\uffff"][index % 5]}${index}`;

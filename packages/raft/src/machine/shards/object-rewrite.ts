@@ -78,7 +78,10 @@ export function* migrate(rewrite: Rewrite, cell: Cell, from: number, to: number)
 }
 
 /** Each step needs a slot of its own. Throws InvalidValue for a value that the codec would change. */
-export function* stepsOf({ definition: { codec }, context, budget }: Rewrite, cell: Cell): Generator<Step | null, void> {
+export function* stepsOf(
+  { definition: { codec }, context, budget }: Rewrite,
+  cell: Cell,
+): Generator<Step | null, void, undefined> {
   if (cell.isEmpty) return yield { kind: "drop" };
   const [contents, maxBytes] = [cell.contents(cell.tree.view()), partBytesOf(context, cell.name as string)];
   const record = pack(contents, (state) => encodeState(codec, state));
