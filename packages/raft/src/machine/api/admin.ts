@@ -5,7 +5,7 @@ import { bound } from "../../platform/process/async-context.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { readOption, wholeFrom } from "../../runtime/api/option-rules.js";
-import { sendCall } from "../../runtime/api/typed-call.js";
+import { hasPeerWithout, sendCall } from "../../runtime/api/typed-call.js";
 import { routedQueryOf } from "../../runtime/facade/route.js";
 import { notExecuted } from "../../runtime/group/outcomes.js";
 import { encodeBuiltIn } from "../../runtime/wire/built-in-calls.js";
@@ -73,6 +73,11 @@ export function createAdmin(
 
   async function discard(backlog: BacklogName, given: number): Promise<boolean> {
     const id = readOption("the ID", wholeFrom(0), given);
+    // A leader of release 0.14.0 does not know the command.
+    if (routed === undefined && hasPeerWithout(target, "entryFormat4"))
+      return await repair(function () {
+        return backlog === "timers" ? this.cancelTimer(id) : this.dropEvent(id);
+      });
     const { result } = await sendCall(target, encodeBuiltIn({ kind: "discard", backlog, id }), options);
     return decodeResult(defaultCodec, result) as boolean;
   }

@@ -2,6 +2,7 @@
 import { invalid } from "../../runtime/api/given-options.js";
 import { readMachineOptions } from "../../runtime/api/machine-options.js";
 import { optionsOf } from "../../runtime/api/node-call-options.js";
+import { hasPeerWithout } from "../../runtime/api/typed-call.js";
 import type { KindPort } from "../../runtime/facade/objects-api.js";
 import type { EventHandling, HandleOptions, MachineAdmin, MachineAdminOptions } from "../versioned/types.js";
 import type { MachineCallOptions } from "./definition.js";
@@ -29,13 +30,20 @@ export function bindKind(definition: Methods, port: KindPort): object {
 
   function admin(name: string, given?: MachineAdminOptions): MachineAdmin<unknown> {
     const [route, options] = [port.route(name), optionsOf("admin", given)];
+    // The object can move, so each call finds its replica anew.
+    const local = async (): Promise<MachineAdmin<unknown>> => {
+      const { node, isShard } = await port.replica(name, options);
+      return definition.adminOf(node as never, options, isShard ? name : undefined);
+    };
+    // A host of release 0.14.0 serves none of these calls through a route.
+    const current = async (): Promise<MachineAdmin<unknown>> =>
+      hasPeerWithout(route, "entryFormat4") ? await local() : definition.adminOf(route as never, options);
     return {
-      ...definition.adminOf(route as never, options),
-      // The object can move, so each call finds its replica anew.
-      async repair(change) {
-        const { node, isShard } = await port.replica(name, options);
-        return definition.adminOf(node as never, options, isShard ? name : undefined).repair(change);
-      },
+      timers: async (page) => (await current()).timers(page),
+      events: async (page) => (await current()).events(page),
+      cancelTimer: async (id) => (await current()).cancelTimer(id),
+      dropEvent: async (id) => (await current()).dropEvent(id),
+      repair: async (change) => (await local()).repair(change),
     };
   }
 

@@ -103,7 +103,7 @@ function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<
     const { local, voters } = location;
     const node = local ? group(home.name) : null;
     if (node !== null) return { node, isShard: isShard(home) };
-    const message = `a repair needs a replica of the object ${shown(object.name)}: call it on one of the hosts ${voters.join(", ")}`;
+    const message = `this call of admin needs a replica of the object ${shown(object.name)}: call it on one of the hosts ${voters.join(", ")}`;
     throw notExecuted("notLeader", message, { retry: "elsewhere", reason: "noReplica" });
   }
 

@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { CommandError, defineMachine, Rejection } from "../../../../src/index.js";
 import { MAX_GROUPS } from "../../../../src/runtime/host/placement/capacity.js";
 import { createTestMachine } from "../../../../src/testing.js";
+import { oldMembers } from "../../old-members.js";
 import { counter } from "../fleet.js";
 import { HOMES, KINDS, ObjectHosts, org, storeObjectsIn, user } from "./object-hosts.js";
 
@@ -326,10 +327,11 @@ describe.each(HOMES)("a host that lacks the kind of an object in a %s", (home) =
 test.each(HOMES)(
   "admin of an object in a %s works on any host, but a repair names the hosts that have a replica",
   async (home) => {
-    storeObjectsIn(home);
+    const old = oldMembers(...(home === "group" ? ["a"] : []));
     const world = new ObjectHosts("abcd", PLACED);
     const adminOn = (name: string) => world.on(name).objects.org.admin("acme");
     await world.settled(world.on("a").objects.org("acme").remindLater(3_600_000));
+    if (old.delete("a")) world.restart("a");
     const voters = (await world.settled(world.on("a").locate("org/acme")))?.voters ?? [];
     const outsider = Array.from("abcd").find((name) => !voters.includes(name)) as string;
     for (const name of "abcd") expect(await world.settled(adminOn(name).timers())).toMatchObject([{ id: 1, command: "remind" }]);
@@ -343,6 +345,19 @@ test.each(HOMES)(
     expect(await world.settled(world.on(outsider).objects.org("acme").tickets())).toEqual(["repaired"]);
   },
 );
+
+test("while a host runs release 0.14.0, admin needs a replica, and removes a timer only on the leader", async () => {
+  storeObjectsIn("group");
+  const world = new ObjectHosts("abcd", PLACED);
+  const adminOn = (name: string) => world.on(name).objects.org.admin("acme");
+  await world.settled(world.on("a").objects.org("acme").remindLater(3_600_000));
+  const voters = (await world.settled(world.on("a").locate("org/acme")))?.voters ?? [];
+  const outsider = Array.from("abcd").find((name) => !voters.includes(name)) as string;
+  await expect(world.settled(adminOn(outsider).timers())).rejects.toMatchObject({ reason: "noReplica" });
+  for (const name of voters) expect(await world.settled(adminOn(name).timers())).toMatchObject([{ id: 1 }]);
+  const outcomes = await world.settled(Promise.allSettled(voters.map((name) => adminOn(name).cancelTimer(1))));
+  expect(outcomes.filter(({ status }) => status === "fulfilled")).toEqual([{ status: "fulfilled", value: true }]);
+});
 
 test("handle may be called again only after its result has been closed", async () => {
   const world = new ObjectHosts("a");
