@@ -1,5 +1,6 @@
 /** Hosts with many groups are upgraded and rolled back one at a time. In every mix of releases, they must survive a failure. */
 import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import * as current from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes, present, unpackDirectory, until } from "@quorate/test-support";
@@ -368,6 +369,144 @@ test.skipIf(OLD_PROGRAM === undefined)(
     await expect(deploy("a", old, { cluster })).rejects.toThrow("has format 5, but this version supports formats up to 4");
     await deploy("a", current, { cluster });
     await expectObjects("a");
+  },
+  300_000,
+);
+
+/** The releases digest the arguments of a keyed call differently, above all their containers and undefined properties. */
+interface Letter {
+  readonly to: string;
+  readonly text: string;
+  readonly tags: readonly (readonly string[])[];
+  readonly urgent: undefined;
+}
+
+function mailboxOf(build: typeof current) {
+  return build.defineMachine({
+    version: 1,
+    initial: [] as string[],
+    events: {} as { sent: Letter },
+    commands: {
+      send(_state, to: string, text: string): void {
+        this.emit("sent", { to, text, tags: [[to], [], [text]], urgent: undefined });
+      },
+      receive: (state, { text }: Letter) => state.push(text),
+    },
+    queries: { all: (state) => state },
+  });
+}
+
+/** Hosts whose objects send letters. The handler of a letter called "stuck" delivers it, but then fails until `isStuck` is cleared. */
+function postOffice(folder: string, cluster: current.RaftHostOptions["cluster"]) {
+  const hosts = new Map<string, current.RaftHost<current.StateMachine, { mailbox: ReturnType<typeof mailboxOf> }>>();
+  const office = {
+    hosts,
+    isStuck: true,
+    /** The hosts that have delivered the stuck letter since they started. */
+    repeaters: new Set<string>(),
+    hostOf: (id: string) => present(hosts.get(id), id),
+    async deploy(id: string, build: typeof current): Promise<void> {
+      const previous = hosts.get(id);
+      hosts.delete(id);
+      await previous?.close();
+      office.repeaters.delete(id);
+      const host = await build.openRaftHost({
+        id,
+        cluster,
+        directory: `${folder}/${id}`,
+        objects: { mailbox: mailboxOf(build) },
+      });
+      async function sent(letter: Letter, { key }: { readonly key: string }): Promise<void> {
+        await host.objects.mailbox(letter.to, { key }).receive(letter);
+        if (letter.text !== "stuck") return;
+        office.repeaters.add(id);
+        if (office.isStuck) throw new Error("the event stays pending");
+      }
+      host.objects.mailbox.handle({ sent }, { retryDelayMs: 50, onError: () => undefined });
+      hosts.set(id, host);
+    },
+  };
+  onTestFinished(async () => {
+    await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })));
+  });
+  return office;
+}
+
+test.skipIf(OLD_PROGRAM === undefined)(
+  "each message is applied once across a canary's rollback and the upgrade, while objects are created throughout",
+  async () => {
+    const { old, cluster } = await setUp();
+    const [folder, ids] = [processes.folder(), NAMES.slice(0, 3)];
+    const office = postOffice(folder, cluster.slice(0, 3));
+    const { hosts, hostOf } = office;
+    const senders: string[] = [];
+    const progress = { isOver: false };
+    const recipientOf = (index: number): string => `inbox-${Math.floor(index / 4)}`;
+    /** A host may close during a call, so any error is retried on another one. */
+    async function keepSending(): Promise<void> {
+      for (let [turn, failedAt] = [0, 0]; !progress.isOver || failedAt > 0; turn += 1) {
+        const [host, name] = [[...hosts.values()][turn % hosts.size], `sender-${senders.length}`];
+        try {
+          await present(host, "a host").objects.mailbox(name, { key: "once" }).send(recipientOf(senders.length), name);
+          senders.push(name);
+          failedAt = 0;
+        } catch (error) {
+          failedAt ||= Date.now();
+          if (Date.now() - failedAt > GENEROUS_MS) throw error;
+        }
+        await sleep(200);
+      }
+    }
+    /** The host then runs the sender's handler, and looks up the recipient's key. */
+    async function expectRepetitionOn(id: string): Promise<void> {
+      for (const name of ["mailbox/bob", "mailbox/ada"]) {
+        const node = () => present(hostOf(id).group(name) ?? undefined, name);
+        const lead = async () => {
+          await node().transferLeadership({ to: id });
+          return node().status().role;
+        };
+        await expect.poll(lead, { timeout: GENEROUS_MS }).toBe("leader");
+      }
+      const created = senders.length;
+      await until(
+        () => office.repeaters.has(id) && senders.length >= created + 5,
+        () => `${id} to repeat the message, and objects to be created`,
+      );
+      expect(await retrying(() => hostOf(id).objects.mailbox("bob", LONG_TIMEOUT).all())).toEqual(["stuck"]);
+      expect(await hostOf(id).objects.mailbox.admin("ada", LONG_TIMEOUT).events()).toMatchObject([{ name: "sent" }]);
+    }
+
+    await Promise.all(ids.map((id) => office.deploy(id, old)));
+    await retrying(() => hostOf("a").objects.mailbox("ada", { key: "once" }).send("bob", "stuck"));
+    const sending = keepSending();
+    onTestFinished(() => {
+      progress.isOver = true;
+      return sending;
+    });
+    await expectRepetitionOn("a");
+    for (const [id, build] of [["a", current], ["a", old], ...ids.map((each) => [each, current] as const)] as const) {
+      await office.deploy(id, build);
+      await expectRepetitionOn(id);
+    }
+    const hasShard = () =>
+      hostOf("a")
+        .status()
+        .groups.some(({ name }) => name.startsWith("/mailbox/"));
+    await until(hasShard, () => "a shard");
+    // Now the recipient uses the new digest for new keys.
+    await office.deploy("a", current);
+    office.isStuck = false;
+    progress.isOver = true;
+    await sending;
+
+    const { mailbox } = hostOf("b").objects;
+    for (const name of ["ada", ...senders])
+      await expect.poll(() => mailbox.admin(name, LONG_TIMEOUT).events(), { timeout: GENEROUS_MS }).toEqual([]);
+    expect(await mailbox("bob", LONG_TIMEOUT).all()).toEqual(["stuck"]);
+    const inboxes = Map.groupBy(senders, (_, index) => recipientOf(index));
+    for (const [name, texts] of inboxes) expect((await mailbox(name, LONG_TIMEOUT).all()).sort()).toEqual(texts.sort());
+    expect(await mailbox.list(LONG_TIMEOUT)).toEqual(["ada", "bob", ...senders, ...inboxes.keys()].sort());
+    expect(new Set(senders.map((name) => hostOf("b").group(`mailbox/${name}`) === null))).toEqual(new Set([false, true]));
   },
   300_000,
 );
