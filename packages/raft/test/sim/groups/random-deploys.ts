@@ -8,10 +8,10 @@
  * 2. A new shard or group starts at a version that all its running voters have. No object has one that most of its voters lack.
  * 3. A canary can be rolled back, and so can a held release at any stage.
  * 4. No start is refused, unless it renames a kind.
- * 5. After a deploy, all objects reach its version without being called.
+ * 5. After a deploy, all objects reach its version without being called, including the destroyed ones that still have events.
  */
 import assert from "node:assert/strict";
-import { defineMachine, RaftError, type StateMachine } from "../../../src/index.js";
+import { defineMachine, RaftError, type RepairContext, type StateMachine } from "../../../src/index.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import type { HostProcess } from "../../../src/testing/host-process.js";
 import { createTestHosts, type TestHosts } from "../../../src/testing.js";
@@ -52,20 +52,27 @@ interface Release {
   readonly extras: readonly string[];
 }
 
-/** Each migration adds a key, which counts in place of the previous one, so code that runs on another version's state miscounts. */
+/**
+ * Each migration adds a key, which counts in place of the previous one, so code that runs on another version's state miscounts. It also
+ * appends that key to each pending event.
+ */
 function defineOrder({ version, isHeld, migrated, oldest }: Release) {
   type State = Record<string, number>;
   const keysOf = (at: number): string[] => [1, ...migrated].filter((step) => step <= at).map((step) => `count${step}`);
   const keyOf = (at: number): string => keysOf(at).at(-1) as string;
   const initialOf = (at: number): State => Object.fromEntries(["rings", ...keysOf(at)].map((key) => [key, 0]));
-  const migrationTo = (step: number) => (state: State) =>
-    void Object.assign(state, { [keyOf(step)]: state[keyOf(step - 1)], [keyOf(step - 1)]: -1000 });
+  const migrationTo = (step: number) =>
+    function (this: RepairContext, state: State): void {
+      Object.assign(state, { [keyOf(step)]: state[keyOf(step - 1)], [keyOf(step - 1)]: -1000 });
+      for (const { id, payload } of [...this.events()]) this.rewriteEvent(id, "closed", `${String(payload)} ${keyOf(step)}`);
+    };
   const steps = Array.from({ length: version - oldest }, (_, index) => oldest + index + 1);
   return defineMachine({
     version,
     initial: initialOf(version),
     migrations: Object.fromEntries(steps.map((step) => [step, migrated.includes(step) ? migrationTo(step) : null])),
     ...(isHeld && { holdAtVersion: version - 1, heldInitial: initialOf(version - 1) }),
+    events: {} as { closed: string },
     commands: {
       add(state): { count: number; version: number } {
         const key = keyOf(isHeld ? this.version : version);
@@ -76,7 +83,8 @@ function defineOrder({ version, isHeld, migrated, oldest }: Release) {
         this.after(delayMs, "ring");
       },
       ring: (state) => void Object.assign(state, { rings: (state["rings"] ?? 0) + 1 }),
-      close(): void {
+      close(_state, emits: boolean): void {
+        if (emits) this.emit("closed", keysOf(isHeld ? this.version : version).join(" "));
         this.destroy();
       },
     },
@@ -104,6 +112,8 @@ export class RandomDeploys {
   readonly #counts = new Map<string, number>();
   /** The objects that have set a timer. */
   readonly #ringing = new Set<string>();
+  /** The objects that have emitted an event while they destroyed themselves. No handler runs before the end. */
+  readonly #withEvent = new Set<string>();
   #cluster!: TestHosts<StateMachine, Kinds>;
   #current: Release = { version: 1, isHeld: false, migrated: [], oldest: 1, extras: [] };
   #names = 0;
@@ -291,7 +301,9 @@ export class RandomDeploys {
       await this.#retrying(via, name, (order) => order.ringLater(delayMs));
       this.#ringing.add(name);
     } else if (change === "destroy") {
-      await this.#retrying(via, name, (order) => order.close());
+      const emits = this.#random.chance(500);
+      await this.#retrying(via, name, (order) => order.close(emits));
+      if (emits) this.#withEvent.add(name);
       this.reached.add("destroyed");
     } else if (change === "remove")
       await this.#retrying(via, name, () => this.#objectsOn(via, "order").remove(name).catch(nullIfMissing));
@@ -311,8 +323,15 @@ export class RandomDeploys {
 
   async #checkFinalState(): Promise<void> {
     await this.#awaitMigrations();
+    const handled: string[] = [];
+    for (const { id } of this.#cluster.hosts)
+      this.#objectsOn(id, "order").handle({ closed: (keys, { name }) => handled.push(`${name} ${keys}`) });
     await this.#cluster.skip(MAX_DELAY_MS);
     await this.#cluster.advance(2000);
+    const { version, isHeld, migrated } = this.#current;
+    const keys = [1, ...migrated].flatMap((step) => (step <= version - Number(isHeld) ? [`count${step}`] : [])).join(" ");
+    const expected = new Set(Array.from(this.#withEvent, (name) => `${name} ${keys}`));
+    assert.deepEqual(new Set(handled), expected, "an event was lost, or has not had each migration once");
     const existing = [...this.#counts].flatMap(([name, count]) => (count > 0 ? [name] : []));
     assert.deepEqual(await this.#objectsOn(this.#anyHost(), "order").list(), existing.sort());
     const check = async (name: string): Promise<void> => {

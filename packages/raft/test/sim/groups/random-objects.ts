@@ -47,6 +47,7 @@ export const COUNTED = [
 
 const STEPS = 200;
 const MAX_GAP_MS = 300;
+const BURST = 30;
 const EPOCH = Date.UTC(2030, 0, 1);
 const HOSTS = Array.from("abcde");
 /** These hosts never retire. */
@@ -120,7 +121,8 @@ export class RandomObjects {
     const send = (command: Omit<Command, "item">) => () =>
       this.#call(host, kind, (via) => clients.send(via, { ...command, item: `i${++this.#items}` }));
     const steps: readonly (readonly [weight: number, step: () => void])[] = [
-      [12, () => this.#appendEverywhere(kind, lasting)],
+      [9, () => this.#appendEverywhere(kind, lasting)],
+      [2, () => this.#burst(kind, Math.floor(progress * 16))],
       [8, () => this.#repeat()],
       [8, send({ name: removed })],
       [3, send({ name: lasting, closes: true })],
@@ -148,19 +150,32 @@ export class RandomObjects {
   // ---- Clients ----
 
   #appendEverywhere(kind: Kind, name: string): void {
+    for (const host of HOSTS) this.#append(host, kind, name);
+  }
+
+  /** Commands on neighbors overlap, so that a leader packs objects whose entries it has not applied yet. */
+  #burst(kind: Kind, latest: number): void {
     const random = this.#random;
-    for (const host of HOSTS) {
-      const later = { command: pick(random, ["append", "close"] as const), delayMs: pick(random, [0, 20, 1500, 6000]) };
-      const command = {
-        name,
-        item: `i${++this.#items}`,
-        isKeyed: random.chance(700),
-        later: random.chance(250) ? later : null,
-        isLarge: random.chance(20),
-      };
-      if (command.isKeyed) this.#keyed.push([kind, command]);
-      this.#call(host, kind, (via) => this.#clients.send(via, command));
+    for (let count = 0; count < BURST; count += 1) {
+      const [host, name] = [pick(random, HOSTS), `s${Math.max(0, latest - random.below(4))}`];
+      if (random.chance(800)) this.#append(host, kind, name);
+      else this.#call(host, kind, (via) => this.#clients.send(via, { name, item: `i${++this.#items}`, closes: true }));
+      this.#world.run(random.below(4) / 4);
     }
+  }
+
+  #append(host: string, kind: Kind, name: string): void {
+    const random = this.#random;
+    const later = { command: pick(random, ["append", "close"] as const), delayMs: pick(random, [0, 20, 1500, 6000]) };
+    const command = {
+      name,
+      item: `i${++this.#items}`,
+      isKeyed: random.chance(700),
+      later: random.chance(250) ? later : null,
+      isLarge: random.chance(20),
+    };
+    if (command.isKeyed) this.#keyed.push([kind, command]);
+    this.#call(host, kind, (via) => this.#clients.send(via, command));
   }
 
   #repeat(): void {
