@@ -141,10 +141,11 @@ export class ObjectClients {
   }
 
   async remove({ host, kind, objects }: Via, name: string): Promise<void> {
-    const ended = this.history.beginRemoval(`${kind}/${name}`);
+    const [span, ended] = [this.history.begin(), this.history.beginRemoval(`${kind}/${name}`)];
     const error = await objects.remove(name).catch(asRefusal);
     this.#note(`the removal of ${kind}/${name} on ${host}: ${error?.message ?? "done"}`);
     ended(error?.outcome ?? "executed");
+    if (error?.reason === "groupNotFound" && error.outcome === "not-executed") this.history.read(`${kind}/${name}`, span, null);
   }
 
   #modelOf(full: string): ObjectModel | null {

@@ -6,6 +6,7 @@ import { DURABILITY } from "./durability.js";
 import { EXACTLY_ONCE } from "./exactly-once.js";
 import { LEASES } from "./leases.js";
 import { MEMBERSHIP } from "./membership.js";
+import { OBJECTS } from "./objects.js";
 import { READS } from "./reads.js";
 import { SECURITY } from "./security.js";
 import { STATE_MACHINES } from "./state-machines.js";
@@ -18,6 +19,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...EXACTLY_ONCE,
   ...LEASES,
   ...MEMBERSHIP,
+  ...OBJECTS,
   ...READS,
   ...SECURITY,
   ...STATE_MACHINES,

@@ -82,8 +82,8 @@ export const READS: readonly Mutant[] = [
     {
       id: "OB02",
       title: "an object counts as missing because a stale list lacks it",
-      find: "const list = yield* requestList(call, root);",
-      replace: "const list = listOf(started(root));",
+      find: "ifMissing === null ? listOf(started(root)) : yield* requestList(call, root);",
+      replace: "listOf(started(root));",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/requests.ts", "runtime/host/tenants", [
