@@ -23,7 +23,7 @@ const SIMULATIONS: Readonly<Record<string, { readonly variable: string; readonly
   "packages/quorate/test/sim/leases": { variable: "LEASE_SEEDS", seeds: 40 },
   "packages/raft/test/sim/groups/random-deploys": { variable: "GROUP_SEEDS", seeds: 16 },
   "packages/raft/test/sim/groups/random-hosts": { variable: "GROUP_SEEDS", seeds: 40 },
-  "packages/raft/test/sim/groups/random-messages": { variable: "GROUP_SEEDS", seeds: 24 },
+  "packages/raft/test/sim/groups/random-messages": { variable: "GROUP_SEEDS", seeds: 48 },
   "packages/raft/test/sim/groups/random-objects": { variable: "GROUP_SEEDS", seeds: 12 },
   "packages/raft/test/sim/groups/routed-hosts": { variable: "GROUP_SEEDS", seeds: 24 },
   "packages/raft/test/sim/versioned/seeds": { variable: "VERSIONED_SEEDS", seeds: 12 },
