@@ -2,7 +2,6 @@
  * Promise-based wrappers that run the tools in runtime/offline on the local file system. The tools lock the data directory, so
  * they cannot run while a node is using it.
  */
-import { stat } from "node:fs/promises";
 import { EMPTY_BYTES } from "./core/types.js";
 import { checkBackupTarget } from "./platform/disk/paths.js";
 import { createClock, createDisk, createRandom, locateFile } from "./platform/index.js";
@@ -279,7 +278,7 @@ export async function loadBackup<Machine extends StateMachine>(
   const [object, hooks] = [objectNamed(options.object), (stateMachine as Partial<ObjectKinds[string]>)[KIND]];
   if (object === null) throw invalidValue("object", options.object, 'it must be a kind and a name, such as "cart/ada"');
   if (hooks === undefined) throw invalid("with the option object, stateMachine must be the kind's result of defineMachine");
-  const isDirectory = (await stat(file).catch(() => null))?.isDirectory() === true;
+  const isDirectory = await new Promise<boolean>((done) => createDisk(file).list("", (error) => done(error === null)));
   const [source, path] = isDirectory ? [createDisk(file), null] : [disk, name];
   return (await promisedTask(() => loadObject(observed(source, options), path, hooks, object))) as Machine;
 }

@@ -92,7 +92,7 @@ test("a backup from newer code is refused before the restore opens, and one from
 
   for (const [name, version, objectVersion] of [
     ["g", 1, 2],
-    ["counter/o", 2, 1],
+    ["/counter/8/16", 2, 1],
   ] as const) {
     const { host } = await openHost(join(folder, `older-${version}`), version, objectVersion);
     for (const force of [false, true])
