@@ -175,6 +175,26 @@ describe.each(RELEASES.filter(({ stored }) => stored.hosts !== undefined))("the 
     expect(await notes.at(returned, PATIENT).all()).toEqual(["shared", "shared", "shared"]);
   });
 
+  test("keep their objects in groups, which serve beside new objects of the same kind, also after a restart", async () => {
+    const root = unpackHosts(stored);
+    const first = (await openHosts(root, ["a", "b", "c"])).hosts;
+    const a = present(first[0], "host a");
+    await a.restore(join(root, "second"));
+    // The hosts agree on the new protocol once each is connected to all others.
+    await expect.poll(() => readFileSync(join(root, "a/identity")).readUInt16LE(4)).toBe(5);
+    await a.objects.notes.remove("eve", PATIENT);
+    for (const name of ["ada", "cy", "eve"]) await a.objects.notes(name, PATIENT).add("new");
+    await Promise.all(first.map((host) => host.close()));
+
+    for (const host of (await openHosts(root, ["a", "b", "c"])).hosts) {
+      const names = await host.objects.notes.list(PATIENT);
+      expect(names).toEqual(["ada", "bob", "cy", "eve"]);
+      expect(names.filter((name) => host.group(`notes/${name}`) !== null)).toEqual(["ada", "bob"]);
+      const states = await Promise.all(names.map((name) => host.objects.notes(name, PATIENT).all()));
+      expect(states).toStrictEqual([["in the backup", VALUES, "new"], ["bob"], ["new"], ["new"]]);
+    }
+  });
+
   test("have a backup of all groups that a new host restores", async () => {
     const root = unpackHosts(stored);
     const host = present((await openHosts(root, ["new"])).hosts[0], "host");
@@ -182,5 +202,7 @@ describe.each(RELEASES.filter(({ stored }) => stored.hosts !== undefined))("the 
     expect(await host.objects.notes("ada", { ...PATIENT, key: "before" }).add("in the backup")).toBe(1);
     expect(await host.objects.notes("ada", PATIENT).all()).toEqual(["in the backup"]);
     expect(await notes.at(host.route(LONG_NAME), PATIENT).all()).toEqual(["long"]);
+    expect(await host.objects.notes("cy", PATIENT).add("new")).toBe(1);
+    expect(await host.objects.notes.list(PATIENT)).toEqual(["ada", "cy"]);
   });
 });
