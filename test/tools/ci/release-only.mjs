@@ -8,7 +8,7 @@ export const RELEASE_ONLY = [
   ...within("packages/raft/test/check", "budget"),
   ...within("packages/raft/test/e2e", "drills fifty-starts sigstop user-code"),
   ...within("packages/raft/test/machine", "isolation retained-memory test-machine"),
-  ...within("packages/raft/test/platform", "small-heap versioned-machine"),
+  ...within("packages/raft/test/platform", "full-host small-heap versioned-machine"),
   ...within("packages/raft/test/runtime", "log-trimming"),
   ...within("packages/raft/test/runtime/host", "calming footprint leader-balancer live-hosts log-budget other-names"),
   ...within(

@@ -10,7 +10,7 @@ test.each([
 ])("on a full disk, each of %i groups reads the free space %i times in 20 seconds", (groups, expected) => {
   const world = new VirtualNodes(["a"]);
   const { clock, host } = world.node("a");
-  const logBudgets = createLogBudgets(clock, host.options);
+  const logBudgets = createLogBudgets({ clock }, host.options);
   for (let count = 0; count < groups; count += 1) logBudgets?.segments.update({ excess: () => 0, reduce: () => false });
   let readings = 0;
   const freeBytes = (done: (bytes: number) => void): void => {

@@ -11,12 +11,17 @@
 
 import type { Micros } from "../../../core/types.js";
 import { asksForLongLog, type NodeOptions } from "../../api/options.js";
-import type { Clock } from "../../ports.js";
+import type { Clock, Ports } from "../../ports.js";
 import { type Timer, Timers } from "../../timers.js";
 
 const REVIEW_MICROS: Micros = 50_000;
 /** Each reduction holds descriptors, and its syncs compete with those of the log. */
 const MAX_REDUCING = 16;
+/**
+ * Caps the budget of a small host. A log takes twice its size in memory, a restart loads two budgets, and objects may take a third of the
+ * memory (host/objects/object-memory.ts).
+ */
+const MAX_MEMORY_SHARE = 1 / 16;
 
 export interface LogHolder {
   /** In bytes. */
@@ -38,9 +43,10 @@ export interface LogBudgets {
   snapshotBytes: number;
 }
 
-export function createLogBudgets(clock: Clock, options: NodeOptions): LogBudgets | null {
+export function createLogBudgets({ clock, heap }: Pick<Ports, "clock" | "heap">, options: NodeOptions): LogBudgets | null {
   if (asksForLongLog(options)) return null;
-  const limit = options.snapshotLogBytes + options.maxTrailingBytes;
+  const memoryLimit = heap?.memoryLimit ?? Number.POSITIVE_INFINITY;
+  const limit = Math.min(options.snapshotLogBytes + options.maxTrailingBytes, MAX_MEMORY_SHARE * memoryLimit);
   return {
     inMemory: new LogBudget(clock, limit),
     onlyOnDisk: new LogBudget(clock, limit),
