@@ -25,6 +25,8 @@ export class Pages {
   /** The memory of the pages' buffers. */
   bytes = 0;
   readonly #pages: Page[] = [];
+  /** The pages' first names. A search in a large shard is mostly cache misses, and this halves them. */
+  readonly #froms: string[] = [];
   #epoch = 0;
   /** A capture that is abandoned never ends, which only means that each page is copied once more. */
   #captures = 0;
@@ -36,11 +38,11 @@ export class Pages {
 
   /** The index of the page that a name belongs to. */
   indexOf(name: string): number {
-    const pages = this.#pages;
-    let [low, high] = [0, pages.length - 1];
+    const froms = this.#froms;
+    let [low, high] = [0, froms.length - 1];
     while (low < high) {
       const middle = (low + high + 1) >> 1;
-      if ((pages[middle] as Page).from <= name) low = middle;
+      if ((froms[middle] as string) <= name) low = middle;
       else high = middle - 1;
     }
     return low;
@@ -151,6 +153,7 @@ export class Pages {
 
   #splice(index: number, count: number, ...added: Page[]): void {
     for (const { bytes } of added) this.bytes += bytes.length;
+    this.#froms.splice(index, count, ...added.map(({ from }) => from));
     for (const { bytes } of this.#pages.splice(index, count, ...added)) this.bytes -= bytes.length;
   }
 }

@@ -18,44 +18,54 @@ export interface Difference extends Change {
   readonly name: () => string;
 }
 
+interface Progress {
+  readonly codec: MachineCodec;
+  readonly found: Difference[];
+  edits: number;
+  compared: number;
+}
+
 /** Returns null if there are too many, or if the roots are of different types. Yields between slices of the work. */
 export function* differences(codec: MachineCodec, before: object, after: object): Generator<null, Difference[] | null> {
-  const found: Difference[] = [];
-  let edits = 0;
-  let compared = 0;
-
-  function* compare(container: object, next: object, path: readonly unknown[], name: () => string): Generator<null, void> {
-    const [oldKeys, keys] = [keysIn(unguarded(container)), keysIn(next)];
-    const deleted: unknown[] = [];
-    const members: Member[] = [];
-    // Changes keep keys in place and append new ones, so a key that has moved is deleted, and then set again.
-    let inPlace = 0;
-    for (const key of oldKeys) {
-      if (edits + deleted.length + members.length > MAX_EDITS) break;
-      compared += 1;
-      if (compared % MEMBERS_PER_STEP === 0) yield null;
-      if (inPlace === keys.length || !Object.is(key, keys[inPlace])) {
-        deleted.push(key);
-        continue;
-      }
-      inPlace += 1;
-      const [old, value] = [memberOf(container, key), memberOf(next, key)];
-      if (isSameRecord(old, value)) continue;
-      if (kindOf(old) !== null && haveOneType(old, value))
-        yield* compare(old as object, value as object, [...path, key], () => pathTo(name(), kindOf(container), key));
-      else if (!isSame(codec, old, value)) members.push([key, value]);
-    }
-    edits += deleted.length + members.length + keys.length - inPlace;
-    if (edits > MAX_EDITS) return;
-    for (const key of keys.slice(inPlace)) members.push([key, memberOf(next, key)]);
-    const length = Array.isArray(next) ? next.length : 0;
-    if (deleted.length + members.length > 0)
-      found.push({ kind: kindOf(container) as Kind, path, deleted, members, length, name });
-  }
-
   if (!haveOneType(before, after)) return null;
-  yield* compare(before, after, [], () => "state");
-  return edits > MAX_EDITS ? null : found;
+  const progress: Progress = { codec, found: [], edits: 0, compared: 0 };
+  yield* compare(progress, before, after, [], () => "state");
+  return progress.edits > MAX_EDITS ? null : progress.found;
+}
+
+function* compare(
+  progress: Progress,
+  container: object,
+  next: object,
+  path: readonly unknown[],
+  name: () => string,
+): Generator<null, void> {
+  const [oldKeys, keys] = [keysIn(unguarded(container)), keysIn(next)];
+  const deleted: unknown[] = [];
+  const members: Member[] = [];
+  // Changes keep keys in place and append new ones, so a key that has moved is deleted, and then set again.
+  let inPlace = 0;
+  for (const key of oldKeys) {
+    if (progress.edits + deleted.length + members.length > MAX_EDITS) break;
+    progress.compared += 1;
+    if (progress.compared % MEMBERS_PER_STEP === 0) yield null;
+    if (inPlace === keys.length || !Object.is(key, keys[inPlace])) {
+      deleted.push(key);
+      continue;
+    }
+    inPlace += 1;
+    const [old, value] = [memberOf(container, key), memberOf(next, key)];
+    if (isSameRecord(old, value)) continue;
+    if (kindOf(old) !== null && haveOneType(old, value))
+      yield* compare(progress, old as object, value as object, [...path, key], () => pathTo(name(), kindOf(container), key));
+    else if (!isSame(progress.codec, old, value)) members.push([key, value]);
+  }
+  progress.edits += deleted.length + members.length + keys.length - inPlace;
+  if (progress.edits > MAX_EDITS) return;
+  for (const key of keys.slice(inPlace)) members.push([key, memberOf(next, key)]);
+  const length = Array.isArray(next) ? next.length : 0;
+  if (deleted.length + members.length > 0)
+    progress.found.push({ kind: kindOf(container) as Kind, path, deleted, members, length, name });
 }
 
 /** A shortcut for most of a large state: a small object that holds the same primitives and dates as before. */

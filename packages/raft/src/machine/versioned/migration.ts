@@ -10,7 +10,7 @@ import { shown } from "../../runtime/api/given-options.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { MODIFIED_BUILT_IN, saveBuiltIns } from "../drafts/built-ins.js";
 import { checkState } from "../drafts/stored-tree.js";
-import { emptyLike, type SliceListener, TOO_LARGE } from "../values/capture.js";
+import { type Capture, emptyLike, type SliceListener, TOO_LARGE } from "../values/capture.js";
 import type { Change } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
@@ -132,18 +132,19 @@ function checkNewPaths(migrated: object, before = "", after = ""): void {
 /** Returns plain data that shares nothing with the state. Yields between slices. */
 export function* writableCopy(codec: MachineCodec, tree: StateTree, onSlice?: SliceListener): Generator<null, object> {
   const capture = tree.capture((leaf) => copyLeaf(codec, leaf), onSlice);
-  function* copyOf(container: object, depth: number): Generator<null, object> {
-    const copy = emptyLike(container);
-    for (const slice of capture.slices(container, depth)) {
-      if ("large" in slice) put(copy, slice.key, yield* copyOf(slice.large, depth + 1));
-      else for (const [key, value] of slice.members) put(copy, key, value);
-      yield null;
-    }
-    return copy;
-  }
-  const root = yield* copyOf(capture.root, 0);
+  const root = yield* copyOf(capture, capture.root, 0);
   capture.release();
   return root;
+}
+
+function* copyOf(capture: Capture, container: object, depth: number): Generator<null, object> {
+  const copy = emptyLike(container);
+  for (const slice of capture.slices(container, depth)) {
+    if ("large" in slice) put(copy, slice.key, yield* copyOf(capture, slice.large, depth + 1));
+    else for (const [key, value] of slice.members) put(copy, key, value);
+    yield null;
+  }
+  return copy;
 }
 
 function withoutPollution(restoreBuiltIns: () => boolean, migrate: () => unknown): unknown {
