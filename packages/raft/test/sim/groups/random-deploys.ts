@@ -137,7 +137,10 @@ export class RandomDeploys {
     for (const { id } of cluster.hosts) this.#releases.set(id, this.#current);
     await this.#createObjects();
     for (let count = 0; count < DEPLOYS; count += 1) {
-      await this.#deploy(await this.#nextRelease());
+      const release = await this.#nextRelease();
+      // Any four consecutive seeds then have both kinds of rollback.
+      if (count === 0 && this.#seed % 2 === 1) await this.#deploy({ ...release, isHeld: this.#seed % 4 === 3 }, true);
+      await this.#deploy(release);
       if (this.#random.chance(300) || count === DEPLOYS - 1) await this.#tryRename();
       if (this.#random.chance(300)) await cluster.host(this.#anyHost()).purge();
     }
@@ -198,7 +201,7 @@ export class RandomDeploys {
     }
   }
 
-  async #deploy(release: Release): Promise<void> {
+  async #deploy(release: Release, mustRollBack = false): Promise<void> {
     const [random, waiting] = [this.#random, [...this.#releases.keys()]];
     const upgraded: string[] = [];
     while (waiting.length > 0) {
@@ -210,7 +213,9 @@ export class RandomDeploys {
       for (const kind of release.extras) await this.#objectsOn(host, kind)("x", { timeoutMs: 1000 }).add().catch(ignoreRaftError);
       if (upgraded.length === 1) this.reached.add("lostCanary");
       await this.#lose(upgraded.length === 1 ? host : this.#anyHost());
-      if ((upgraded.length === 1 || release.isHeld) && random.chance(250)) return await this.#rollBack(upgraded, release);
+      const isLastChance = !release.isHeld || waiting.length === 0;
+      const rollsBack = random.chance(150) || (mustRollBack && isLastChance);
+      if ((upgraded.length === 1 || release.isHeld) && rollsBack) return await this.#rollBack(upgraded, release);
     }
     this.#current = release;
     this.reached.add("finished");

@@ -385,7 +385,7 @@ describe("the option", () => {
     [{ shards: { orgs: 16 } }, 'the kind "orgs", but objects does not'],
     ...[0, 0.5, 3, 2048, "16"].map((org) => [{ shards: { org } }, "a power of two from 1 to 1024"] as [object, string]),
   ])("is checked: %#", (options, words) => {
-    expect(() => new ObjectHosts("a", { options: options as never })).toThrow(words);
+    expect(() => new ObjectHosts("a", { options })).toThrow(words);
   });
 
   test("makes stateMachine optional, but createGroup needs it", async () => {

@@ -24,7 +24,8 @@ describe("the number of shards", () => {
   test("is that of the first shard, even if hosts with other numbers create objects at once", async () => {
     const world = new ObjectHosts("abc", { each: (name) => ({ shards: { org: { a: 2, b: 8 }[name] } }) });
     const open = (name: string) => Promise.all(Array.from("abc", (at) => world.on(at).objects.org(name).open(at)));
-    for (const positions of await world.settled(Promise.all(namesOf(10).map(open)))) expect(positions.sort()).toEqual([1, 2, 3]);
+    for (const positions of await world.settled(Promise.all(namesOf(10).map(open))))
+      expect(positions.sort((a, b) => a - b)).toEqual([1, 2, 3]);
     expect(new Set(world.groupsOf("a").map((name) => name.split("/")[3])).size).toBe(1);
   });
 
@@ -74,7 +75,7 @@ describe("a host whose objects take a third of its memory", () => {
 
 describe("a neighbor in the same shard", () => {
   test("does not make a watch run again, or end it", async () => {
-    const query = vi.fn((state: { count: number }) => state.count);
+    const query = vi.fn<(state: { count: number }) => number>((state) => state.count);
     const counter = defineMachine({
       version: 1,
       initial: { count: 0 },
@@ -221,7 +222,8 @@ describe("objects that have groups", () => {
     const pages = [{}, { limit: 3 }, { after: "c", limit: 3 }, { prefix: "d" }, { prefix: "d", after: "d1" }, { after: "é" }];
     const listed = await world.settled(Promise.all(pages.map((page) => org.list(page))));
     expect(listed).toEqual([names, ["a", "b", "c"], ["d", "d1", "d2"], ["d", "d1", "d2"], ["d2"], ["🛒", "\uffff"]]);
-    for (const limit of [0, 1_000_001]) await expect(org.list({ limit })).rejects.toMatchObject({ code: "invalidArgument" });
+    for (const page of [{ limit: 0 }, { limit: 1_000_001 }, { prefix: 7 }, { after: "\ud800" }, { after: "x".repeat(256) }])
+      await expect(org.list(page as never)).rejects.toMatchObject({ code: "invalidArgument" });
   });
 
   test("are found by a host that has missed both their creation and that of their shard", async () => {
