@@ -262,8 +262,9 @@ export class VersionedMachine<State extends object>
   importObject(chunks: Iterable<Uint8Array>): void {
     const reader = new RecordReader(this.codec, "state", { name: this.cell.name });
     for (const chunk of chunks) reader.push(chunk, false);
-    this.cell = reader.cell;
-    this.header = { ...newHeader(), version: reader.cell.version };
+    const { cell } = reader;
+    this.cell = cell;
+    this.header = { ...newHeader(), version: cell.version };
     this.isPristine = false;
     this.holdMigrations();
   }

@@ -30,10 +30,12 @@ export interface Books {
   faults: string[];
 }
 
+const initial: Books = { balance: 0, sent: {}, received: {}, faults: [] };
+
 export const account = defineMachine({
   version: 1,
   limits: { keyMs: KEY_MS },
-  initial: { balance: 0, sent: {}, received: {}, faults: [] } as Books,
+  initial,
   events: {} as { paid: Payment },
   commands: {
     open() {},
