@@ -58,12 +58,12 @@ export function objectsApi<Machine extends StateMachine>(parts: Parts<Machine>, 
 function portOf<Machine extends StateMachine>({ host, group, onReplica }: Parts<Machine>, kind: string): KindPort {
   const { root } = host;
 
-  /** An object that is being removed still exists, because it may acknowledge writes. */
+  /** An object that is being removed still exists, because it may acknowledge writes. A shard's replacement is awaited. */
   async function list(given?: Parameters<KindPort["list"]>[0]): Promise<string[]> {
     const { timeoutMs, signal, ...page } = optionsOf("list", given);
     const expiresAt = deadline(root, timeoutMs);
-    const records = await reading(host, "", { timeoutMs, signal }, (groups) =>
-      [...groups.groups, ...groups.removing.values().filter((record) => !isShard(record))].filter(
+    const records = await reading(host, "", { timeoutMs, signal }, ({ groups, removing, reservations }) =>
+      [...groups, ...reservations.replacements, ...removing.values().filter((record) => !isShard(record))].filter(
         (record) => record.kind === kind,
       ),
     );

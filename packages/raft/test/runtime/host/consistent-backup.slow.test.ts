@@ -225,6 +225,17 @@ describe("a restore with shards", () => {
   });
 });
 
+describe("the restore of one shard", () => {
+  test("does not hide its objects from list", async () => {
+    using world = await bank();
+    await world.ended(world.beginBackup("a"));
+    const pending = world.beginGroup("a", shardOf(ADA));
+    world.until("the old shard is being removed", () => world.listAt("a").removing.size > 0);
+    expect(await world.settled(world.accounts.list())).toEqual(NAMES.toSorted());
+    await world.ended(pending);
+  });
+});
+
 describe("the restore of one object", () => {
   const neighbor = Array.from({ length: 50 }, (_, index) => `m${index}`).find((name) => shardOf(name) === shardOf(ADA)) ?? "";
   const fromFile = (world: BankWorld, name: string, file: string, options = {}) =>
