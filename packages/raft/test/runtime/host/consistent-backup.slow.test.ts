@@ -234,6 +234,20 @@ describe("the restore of one shard", () => {
     expect(await world.settled(world.accounts.list())).toEqual(NAMES.toSorted());
     await world.ended(pending);
   });
+
+  test("is refused while one of its objects has a group of its own", async () => {
+    let files: Files;
+    {
+      using source = await bank("a", [], [ADA]);
+      files = source.backUp();
+    }
+    using world = (await bank("a", [ADA], [])).with(files);
+    await expect(world.ended(world.beginGroup("a", shardOf(ADA)))).rejects.toThrow(`"account/${ADA}" has a group of its own`);
+    await world.settled(world.accounts.remove(ADA));
+    expect(await world.settled(world.accounts.list())).toEqual([]);
+    await world.ended(world.beginGroup("a", shardOf(ADA)));
+    expect(await world.settled(world.accounts.list())).toEqual([ADA]);
+  });
 });
 
 describe("the restore of one object", () => {

@@ -9,7 +9,6 @@
  * 5. It checks that all groups serve, including those of earlier calls.
  */
 import { RaftError } from "../../api/errors.js";
-import { executorOf } from "../../api/executor.js";
 import { shown } from "../../api/given-options.js";
 import { Refusal } from "../../api/refusal.js";
 import { notExecuted } from "../../group/outcomes.js";
@@ -18,7 +17,6 @@ import { asError, type Task, together } from "../../task.js";
 import { groupsText, listOf, started } from "../common/host-view.js";
 import type { GroupList } from "../list/group-list.js";
 import type { GroupRecord } from "../list/group-record.js";
-import { nameOfObject } from "../list/object-names.js";
 import { encodeFinishRestore, encodeOpenRestore } from "../list/reservations.js";
 import { isShard } from "../list/shards.js";
 import { backupIn, type GroupRestorer, type RestorerParts, restoreIsOpen, takenOver } from "./group-restorer.js";
@@ -32,6 +30,7 @@ import {
   shortfallText,
   verifyGroups,
 } from "./manifest.js";
+import { hasObject } from "./object-restorer.js";
 import type { Run } from "./run.js";
 
 const MAX_CONCURRENT = 16;
@@ -202,9 +201,7 @@ export class RestoreRun {
       try {
         run.check();
         const machine = yield* restorer.load(run, disk, file, { name, kind: kind ?? undefined });
-        for (const object of objectsOf.get(saved) ?? [])
-          if (machine !== null && executorOf(machine)?.exportObject?.(nameOfObject({ name: object.name })) != null)
-            duplicates.add(object.name);
+        for (const object of objectsOf.get(saved) ?? []) if (hasObject(machine, object.name)) duplicates.add(object.name);
       } catch (error) {
         run.check();
         throw new Refusal(

@@ -4,11 +4,12 @@
  */
 import { ByteReader, ByteWriter } from "../../../core/bytes.js";
 import { EMPTY_BYTES, type MemberId } from "../../../core/types.js";
-import type { Executor } from "../../api/executor.js";
+import { type Executor, executorOf } from "../../api/executor.js";
 import { shown } from "../../api/given-options.js";
 import type { ProposeResult } from "../../api/node.js";
 import { MAX_GROUP_NAME_BYTES } from "../../api/options.js";
 import { Refusal } from "../../api/refusal.js";
+import type { StateMachine } from "../../api/state-machine.js";
 import type { Group } from "../../group/group.js";
 import { notExecuted, unknownOutcome } from "../../group/outcomes.js";
 import { submitProposal } from "../../group/requests.js";
@@ -30,6 +31,11 @@ import { CHUNK_BYTES, type JobContext, type Transfer } from "./transfers.js";
 const opening = struct({ object: text(MAX_GROUP_NAME_BYTES), mayReplace: flag });
 /** How often the leader is asked whether it has stored the object. */
 const POLL_MICROS = 20_000;
+
+/** Whether the loaded backup of a shard has the object with this full name. */
+export function hasObject(shard: StateMachine | null, name: string): boolean {
+  return shard !== null && executorOf(shard)?.exportObject?.(nameOfObject({ name })) != null;
+}
 
 /** `source` has loaded the object's backup, or that of its shard. Returns the shard. */
 export function* restoreObject(

@@ -25,8 +25,8 @@ import {
   type RestorerParts,
   restoreIsOpen,
 } from "./group-restorer.js";
-import { findInBackup, findManifest, type SavedGroup } from "./manifest.js";
-import { restoreObject } from "./object-restorer.js";
+import { findInBackup, findManifest, type SavedGroup, shardFinder } from "./manifest.js";
+import { hasObject, restoreObject } from "./object-restorer.js";
 import type { Run } from "./run.js";
 
 export interface ReplaceOptions {
@@ -62,10 +62,8 @@ export class SingleRestore {
     if (saved.name !== name && !isShard(saved) && !this.#force) yield* this.#checkHasNoEffects(disk, saved, name);
     const object = backup.kind === undefined ? null : objectNamed(name);
     const isGrouped = object !== null && (yield* restorer.prepare(run)).isGrouped(object);
-    if (isShard(saved) && isGrouped)
-      throw new Refusal(
-        `the object ${shown(name)} has a group of its own, but the backup has it in a shard: remove the object first`,
-      );
+    if (isShard(saved) && isGrouped) throw inTwoPlaces(name);
+    if (isShard(backup)) yield* this.#checkHasNoGroupedObject(disk, saved);
     if (isShard(saved)) yield* restorer.awaitShardSupport(run);
     if (object === null || isGrouped || !(yield* restorer.awaitProtocol(run))) return yield* this.asGroup(backup, saved.members);
     const machine = yield* this.#load(disk, saved);
@@ -103,6 +101,15 @@ export class SingleRestore {
       this.#run.check();
       throw new Refusal(`this host cannot load ${disk.location}/${file}: ${asError(error).message}. Nothing was changed`);
     }
+  }
+
+  /** The object's group would hide the shard's copy, which would then reappear once the object is removed. */
+  *#checkHasNoGroupedObject(disk: Disk, shard: SavedGroup): Task<void> {
+    const [{ groups }, shardOf] = [yield* this.#restorer.prepare(this.#run), shardFinder([shard])];
+    const grouped = [...groups].filter(({ name, kind }) => kind === shard.kind && shardOf(name) !== undefined);
+    const machine = grouped.length === 0 ? null : yield* this.#load(disk, shard);
+    const duplicate = grouped.find(({ name }) => hasObject(machine, name));
+    if (duplicate !== undefined) throw inTwoPlaces(duplicate.name);
   }
 
   /** A copy would fire the original's timers, and deliver its events, a second time. */
@@ -144,6 +151,12 @@ export class SingleRestore {
     const { voters } = started(root).running.raft.configuration;
     return voters.filter((id) => !isHostDown(root, id) && !isBeingRemoved(root, id)).map(memberName);
   }
+}
+
+function inTwoPlaces(name: string): Refusal {
+  return new Refusal(
+    `the object ${shown(name)} has a group of its own, but the backup has it in a shard: remove the object first`,
+  );
 }
 
 /** An older file does not name its group, but a manifest beside it does. Without either, it counts as the backup of `wanted`. */
