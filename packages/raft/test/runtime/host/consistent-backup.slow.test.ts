@@ -7,7 +7,7 @@ import type { RaftError } from "../../../src/runtime/index.js";
 import { encodeBuiltIn } from "../../../src/runtime/wire/built-in-calls.js";
 import { addressed } from "../../../src/runtime/wire/object-calls.js";
 import type { Files } from "./backup-world.js";
-import { BankWorld, SHARDS, shardOf } from "./bank-world.js";
+import { BankWorld, KEY_MS, SHARDS, shardOf } from "./bank-world.js";
 
 /** One in each shard. */
 const NAMES = [...new Map(Array.from({ length: 20 }, (_, index) => [shardOf(`n${index}`), `n${index}`])).values()];
@@ -287,6 +287,18 @@ describe("the restore of one object", () => {
     await world.settled(world.accounts.remove("old"));
     await world.ended(world.beginGroup("b", "account/old", {}));
     expect([world.namesAt("b"), (await world.booksOf("old")).balance]).toEqual([[shardOf("old")], 3]);
+  });
+
+  test("keeps the keys of its pending events alive, although they name its former group", async () => {
+    using world = await bank("a", ["old"], [ADA]);
+    world.handler = (_from, deliver) => deliver().then(() => Promise.reject(new Error("a later step has failed")));
+    await world.settled(world.accounts("old").pay(ADA, 1));
+    await world.ended(world.beginBackup("a"));
+    await world.settled(world.accounts.remove("old"));
+    await world.ended(world.beginGroup("a", "account/old", {}));
+    await world.pass(1.5 * KEY_MS);
+    world.handler = (_from, deliver) => deliver();
+    expect((await world.audit()).get(ADA)?.balance).toBe(1);
   });
 
   test("under another name needs force if it has timers or events", async () => {

@@ -2,8 +2,9 @@
  * Asks the senders of events which of them are still pending, so that their recipients keep their keys
  * (machine/versioned/key-expiry.ts). In doubt, an event counts as pending.
  *
- * A sender has no events only if a linearizable read of the list lacks it, and no restore may bring it. Anyone can forge a key, so an
- * unknown sender costs nothing beyond that read.
+ * A linearizable read of the list finds the senders, unless a restore may still bring them. An object that was restored into a shard has
+ * events whose keys name its former group, so all shards are asked about the senders that the list lacks. Anyone can forge such a key,
+ * so nothing is remembered about them.
  */
 import { senderIn } from "../../api/event-keys.js";
 import { submitRead } from "../../group/requests.js";
@@ -11,6 +12,7 @@ import { call, runTask, type Task, together } from "../../task.js";
 import { builtInResult, encodeBuiltIn } from "../../wire/built-in-calls.js";
 import type { Root } from "../common/host-view.js";
 import type { GroupList } from "../list/group-list.js";
+import { isShard } from "../list/shards.js";
 import type { Routing } from "./routing.js";
 
 const MAX_CONCURRENT = 64;
@@ -31,10 +33,12 @@ function* askSenders(root: Root, routing: Routing, keys: readonly string[]): Tas
   const list = yield* call<GroupList>((done) => submitRead(root, "linearizable", undefined, done));
   if (list.reservations.restore !== null) return new Set(keys);
   const pending = new Set<string>();
+  const bySender = Map.groupBy(keys, (key) => (list.names.ofSender(senderIn(key)).length === 0 ? null : senderIn(key)));
   // Several names can have one hash, and a group that is being removed or restored cannot be asked.
-  const questions = [...Map.groupBy(keys, senderIn)].flatMap(([sender, asked]) =>
-    list.names.ofSender(sender).map(({ name, group }) => ({ name, asked, isListed: list.has(group) })),
-  );
+  const questions = [...bySender].flatMap(([sender, asked]) => {
+    const groups = sender === null ? [...list.groups].filter(isShard) : list.names.ofSender(sender);
+    return groups.map(({ name, group }) => ({ name, asked, isListed: list.has(group) }));
+  });
   const ask = function* ({ name, asked, isListed }: (typeof questions)[number]): Task<void> {
     for (const key of (isListed ? yield* pendingIn(routing, name, asked) : null) ?? asked) pending.add(key);
   };
