@@ -8,6 +8,8 @@ import { keyOf } from "../../src/machine/versioned/pending.js";
 import { type LeaderContext, PLAIN_SLOT } from "../../src/runtime/api/executor.js";
 import { KIND } from "../../src/runtime/api/object-kinds.js";
 import { NO_LIMIT } from "../../src/runtime/api/time-limit.js";
+import { TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
+import type { Clock } from "../../src/runtime/ports.js";
 import { encodeBuiltIn } from "../../src/runtime/wire/built-in-calls.js";
 import { addressed } from "../../src/runtime/wire/object-calls.js";
 import { LocalLeader, restored } from "./local.js";
@@ -50,6 +52,7 @@ function fileOf(more = {}) {
   });
   const shardOf = (budget: number) => () => definition[KIND].createShard(() => budget) as Shard;
   return {
+    definition,
     meter,
     shardOf,
     leaderOf: (shard: Shard, now = () => 0) =>
@@ -136,4 +139,36 @@ test("a migration that emits events waits for their handlers, also if timers are
     local.settle();
   }
   expect([handled, shard.status().objects?.unmigrated]).toEqual([COUNT, 0]);
+});
+
+test("a large object is migrated without pauses, which the backlogs need not make up for", () => {
+  const initial = { text: "", touches: 0, rows: upTo(20_000) };
+  const first = fileOf({ initial });
+  const old = first.leaderOf(first.shardOf(MIB)());
+  old.run(upTo(2).map((name) => first.call(name, "touch")));
+  let now = 0;
+  const shared = new TimeSlices({ now: () => 1000 * now } as Clock, { heartbeatIntervalMs: 100, electionTimeoutMs: 1000 });
+  const { definition, shardOf } = fileOf({ initial, version: 2, migrations: { 2: () => undefined } });
+  const shard = restored(shardOf(MIB), old.machine);
+  const local = new LocalLeader(definition, shard, {
+    allReadFormat4: () => true,
+    maxEntryBytes: 4096,
+    now: () => now,
+    slices: {
+      run(_limit, step) {
+        step(NO_LIMIT);
+        now += 10;
+        return null;
+      },
+      pauseMs: (workedMs) => shared.pauseAfter(1000 * workedMs) / 1000,
+    },
+  });
+  const pauses: number[] = [];
+  while (local.settle().leader.idleMs() < Number.POSITIVE_INFINITY) {
+    pauses.push(local.leader.idleMs());
+    now += local.leader.idleMs();
+  }
+  expect(local.executor.status().stateVersion).toBe(2);
+  // The timers may have filled a slice too.
+  expect(Math.max(...pauses)).toBeLessThanOrEqual(30);
 });

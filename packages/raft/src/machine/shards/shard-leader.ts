@@ -79,7 +79,9 @@ export class ShardLeader extends Leader<AppliedShard> {
       return hasMore;
     });
     const end = this.#now();
-    if (hasMore) this.#resumeAt[backlog] = end + (this.context.slices?.pauseMs?.(end - start) ?? 0);
+    // A slice that a call has forced during the pause is free. Otherwise, a long job would run up a debt that delays all backlogs.
+    if (hasMore && start >= this.#resumeAt[backlog])
+      this.#resumeAt[backlog] = end + (this.context.slices?.pauseMs?.(end - start) ?? 0);
     yield* entries;
   }
 
