@@ -303,14 +303,14 @@ return value;`,
     {
       id: "VM12",
       title: "restoring a snapshot loses the timers",
-      find: "this.cell = reader.cell;",
-      replace: "this.cell = reader.cell;\nthis.cell.timers.clear();",
+      find: "this.restoreFrom(reader);",
+      replace: "this.restoreFrom(reader);\nthis.cell.timers.clear();",
     },
     {
       id: "VM13",
       title: "restoring a snapshot loses the undelivered events",
-      find: "this.cell = reader.cell;",
-      replace: "this.cell = reader.cell;\nthis.cell.events.clear();",
+      find: "this.restoreFrom(reader);",
+      replace: "this.restoreFrom(reader);\nthis.cell.events.clear();",
     },
   ]),
   ...bugsIn(
