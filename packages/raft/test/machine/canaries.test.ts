@@ -10,11 +10,10 @@ import { HostProtocol } from "../../src/runtime/host/common/host-protocol.js";
 import { listOf, started } from "../../src/runtime/host/common/host-view.js";
 import { encodeProtocol, GroupList } from "../../src/runtime/host/list/group-list.js";
 import { HOST_MARK, type Identity, PROTOCOL_MARK, readIdentity } from "../../src/runtime/process/identity.js";
-import { TransportEvents } from "../../src/runtime/process/transport-events.js";
 import { runTask, type Task } from "../../src/runtime/task.js";
-import { Endpoint } from "../../src/sim/ports/virtual-endpoint.js";
 import { createTestCluster } from "../../src/testing/test-cluster.js";
 import { Fleet } from "../runtime/host/fleet.js";
+import { oldMembers } from "../runtime/old-members.js";
 import { LocalLeader, restored } from "./local.js";
 
 const release = (initial: object, more = {}) =>
@@ -46,28 +45,6 @@ function start(releases: Record<string, Release | undefined>, standby: string[] 
     return await keysIn(host, group);
   }
   return { fleet, keysIn, recordIn, deploy, create };
-}
-
-/** The members in the result speak protocol 15 from their next handshake on. */
-function oldMembers(...names: string[]): Set<string> {
-  const old = new Set(names);
-  const prototype = Endpoint.prototype as Endpoint<unknown>;
-  const original = Reflect.get(prototype, "hello");
-  const spy = vi.spyOn(prototype, "hello").mockImplementation(function (this: Endpoint<unknown>) {
-    const hello = original.call(this);
-    return hello !== undefined && old.has(hello.name) ? { ...hello, version: 15 } : hello;
-  });
-  // A connection has the lower version at both ends. Otherwise the old member would find that all hosts have been upgraded.
-  const opened = Reflect.get(TransportEvents.prototype, "opened");
-  const ownEnd = vi.spyOn(TransportEvents.prototype, "opened");
-  ownEnd.mockImplementation(function (this: TransportEvents, name, channel, hello) {
-    opened.call(this, name, channel, old.has(this.hello().name) ? { ...hello, version: 15 } : hello);
-  });
-  onTestFinished(() => {
-    spy.mockRestore();
-    ownEnd.mockRestore();
-  });
-  return old;
 }
 
 describe("a canary with other keys", () => {

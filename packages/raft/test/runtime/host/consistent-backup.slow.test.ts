@@ -117,6 +117,28 @@ describe("a cut", () => {
     expect((await next.ended(next.beginRestore("a", true))).groups).toBe(SHARDS);
   });
 
+  test("does not wait for further groups once one has failed", async () => {
+    using world = await bank(
+      "a",
+      Array.from({ length: 140 }, (_, index) => `old${index}`),
+      [],
+    );
+    let cuts = 0;
+    world.onChunk = (_host, job, data) => void (job === "cut" && data[0] === STEP.capture && ++cuts);
+    let failures = 0;
+    for (const name of world.namesAt("a")) {
+      const node = world.node("a", name);
+      const capture = node.captureBackup.bind(node);
+      node.captureBackup = (date, done) => {
+        if (cuts > 1) return capture(date, done);
+        failures += 1;
+        node.timers.after(5_000_000, () => done(new Error("no quorum") as never, null));
+      };
+    }
+    await world.ended(world.beginBackup("a"));
+    expect([cuts, failures]).toEqual([2, 128]);
+  });
+
   test("starts again if a capture is lost", async () => {
     using world = await bank();
     const cuts = atStep(world, "prepare", () => undefined);

@@ -38,6 +38,7 @@ interface Held {
 interface Share {
   readonly holds: Map<number, Held>;
   readonly captures: Map<number, BackupSource>;
+  hasFailed: boolean;
 }
 
 export class CutSource {
@@ -54,7 +55,7 @@ export class CutSource {
   /** The job `cut`, whose subject is the number of the cut. It ends only when it is cancelled. */
   *serve(job: JobContext): Task<never> {
     const key = `${job.group} ${job.from}`;
-    const share: Share = { holds: new Map(), captures: new Map() };
+    const share: Share = { holds: new Map(), captures: new Map(), hasFailed: false };
     const renewals = new AbortableCall(this.#root);
     this.#shares.set(key, share);
     runTask(() => this.#renew(renewals, share, job), ignore);
@@ -66,7 +67,8 @@ export class CutSource {
       }
     } finally {
       renewals.abort("aborted");
-      this.#shares.delete(key);
+      // A job that has replaced this one has the same key.
+      if (this.#shares.get(key) === share) this.#shares.delete(key);
       for (const { close } of share.captures.values()) close();
       runTask(() => forEach([...share.holds.keys()], (group) => release(share, group)), ignore);
     }
@@ -88,9 +90,9 @@ export class CutSource {
       function* (this: CutSource, group: number): Task<void> {
         run.check();
         if (step === "release") return yield* release(share, group);
-        if (step === "capture") return yield* capture(run, share, group);
+        if (step === "capture") return yield* untilFailure(share, capture(run, share, group));
+        if (step === "hold") return yield* untilFailure(share, hold(share, this.#replicaOf(run, group)));
         const node = yield* this.#replicaOf(run, group);
-        if (step === "hold") return yield* hold(share, node);
         // The read also wakes a quiescent group, and lets a lagging replica catch up before anything is held.
         yield* run.wait((done) => submitRead(node, "linearizable", undefined, done));
         if (node.executor === null) unversioned.push(group);
@@ -124,8 +126,20 @@ export class CutSource {
   }
 }
 
+/** One failure is enough to fail the cut. To wait for each further group could pause the handlers of the held ones for minutes. */
+function* untilFailure(share: Share, task: Task<void>): Task<void> {
+  if (share.hasFailed) return;
+  try {
+    yield* task;
+  } catch (error) {
+    share.hasFailed = true;
+    throw error;
+  }
+}
+
 /** An abort does not interrupt it, because only the hold's ID can release the group before the hold lapses. */
-function* hold({ holds }: Share, node: Group): Task<void> {
+function* hold({ holds }: Share, replica: Task<Group>): Task<void> {
+  const node = yield* replica;
   // Any other state machine would take the command for one of the program's.
   if (node.executor === null) throw new Error("its state machine is not versioned");
   const renewedAt = node.clock.now();
