@@ -135,7 +135,7 @@ export function shopMethods(hostOf: () => ShopHost) {
       };
     },
     /** Every shard must respond. */
-    readShards: async () => void (await hostOf().objects.cart.list({ limit: 1, timeoutMs: 600_000 })),
+    readShards: () => hostOf().objects.cart.list({ limit: 1, timeoutMs: 600_000 }),
     startUpdates(carts: number, perSecond: number) {
       writes = new RoutedWrites(perSecond, () =>
         hostOf()

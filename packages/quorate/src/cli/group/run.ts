@@ -43,7 +43,7 @@ async function list(host: NodeClient, settings: GroupSettings, write: Write, fai
     host.run({ method: "listObjects", args: [kind], options: { ...page, timeoutMs } }).catch((error: unknown) => {
       // One unavailable shard must not hide the other kinds and groups.
       failures.push(
-        `the list lacks objects of the kind ${shown(kind)}: ${error instanceof RaftError ? error.message : describeCallFailure(error)}`,
+        `could not list all objects of the kind ${shown(kind)}: ${error instanceof RaftError ? error.message : describeCallFailure(error)}`,
       );
       return { objects: [], next: null };
     }),

@@ -42,10 +42,8 @@ export function renderStuck({ stuck, truncated, unanswered }: SocketMethods["lis
   ]);
   return [
     ...(rows.length === 0 ? ["no failing event or timer was found"] : table(STUCK_HEADINGS, rows)),
-    ...(truncated ? ["Some were left out, because a host has too many. Fix these, and run the command again."] : []),
-    ...(unanswered.length === 0
-      ? []
-      : [`No report from ${unanswered.join(", ")}. Any groups with their leader there are missing.`]),
+    ...(truncated ? ["The list is truncated, because a host has too many. Fix these, and run the command again."] : []),
+    ...(unanswered.length === 0 ? [] : [`No report from ${unanswered.join(", ")}. The groups that they lead are not listed.`]),
   ].map(printable);
 }
 
@@ -62,7 +60,9 @@ export function renderGroup(group: ShownGroup): string[] {
     return [
       ...facts,
       `objects: ${grouped(objects.count)} in ${grouped(objects.bytes)} bytes, of which ${grouped(objects.unmigrated)} remain to be migrated`,
-      ...(stuck == null || stuck.length === 0 ? [] : ["", "Some of its objects are blocked: see quorate group list --stuck."]),
+      ...(stuck == null || stuck.length === 0
+        ? []
+        : ["", "Some of its objects have a failing event or timer: see quorate group list --stuck."]),
     ].map(printable);
   if (machine === null)
     return [...facts, "the state cannot be shown, because the machine is not from defineMachine"].map(printable);

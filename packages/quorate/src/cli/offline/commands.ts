@@ -298,7 +298,7 @@ export function addGroupRestore(parent: Command, take: Take): void {
     .option("--replace", "roll an existing group or object back; its writes since the backup are lost")
     .option(
       "--force",
-      "restore timers and events under another name; with --replace, also do not wait for the old group, whose quorum must be permanently lost",
+      "allow another name, under which the timers and events run again; with --replace, also do not wait for the old group, whose quorum must be permanently lost",
     )
     .option("--json", JSON_OPTION)
     .action((group: string, file: string, args: Pick<RestoreArgs, "data" | "force" | "json"> & { readonly replace?: true }) => {

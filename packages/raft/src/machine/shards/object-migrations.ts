@@ -183,7 +183,7 @@ export class ObjectMigrations {
   restore(staged: StagedCell, token: number): Failure | null {
     const { received, header, definition } = this.#applied;
     const each = received.get(token);
-    if (each === undefined) return { message: "the leader has changed, or has lost the object that it was sent: try again" };
+    if (each === undefined) return { message: "the leader has changed, or no longer has the uploaded object: try again" };
     if (each.failure !== null || each.isStored) return each.failure;
     const { cell, mayReplace } = each;
     if (!mayReplace && (!staged.isMissing || staged.backlog.count("events") > 0))
@@ -280,7 +280,7 @@ export class ObjectMigrations {
       const isOver = done === true || (step !== null && (step.kind !== "put" || step.isLast));
       if (isOver) this.#job = null;
       if (step != null && !batch.addSteps([step], job.object))
-        throw new Error("its name leaves no space for it in maxEntryBytes");
+        throw new Error("maxEntryBytes is too small for an object with this name: raise it");
     } catch (error) {
       this.#job = null;
       job.failed(error);

@@ -180,7 +180,7 @@ export abstract class BaseMachine implements Applied, BatchTarget, Executor, Sta
   }
 
   protected putCell(_object: CellName, _cell: Cell): void {
-    throw new DecodeError("stores an object, but the group is no shard");
+    throw new DecodeError("stores an object, but the group is not a shard");
   }
 
   /** A tree of its own for an object that is being created. */

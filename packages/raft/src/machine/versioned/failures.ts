@@ -11,7 +11,8 @@ import type { BacklogName } from "./steps.js";
 export const OVERDUE_EVENT_MS = 60_000;
 /** For timers, and for events. Beyond it, the cells that have not failed for the longest time are forgotten. */
 const MAX_CELLS = 10_000;
-const NOT_ATTEMPTED = "no handler has failed: call handle on every member, and check whether a handler hangs";
+const NOT_ATTEMPTED =
+  "the event is still pending, but no attempt has failed: call handle on every member, and check whether a handler hangs";
 
 interface Failure {
   readonly id: number;

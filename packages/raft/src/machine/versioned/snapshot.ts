@@ -145,7 +145,7 @@ export function machineRecords(
   if (initial !== null) steps.push({ kind: "put", form: "initial", isFirst: true, isLast: true, bytes: initial });
   const start = Uint8Array.of(...SNAPSHOT_PREFIX, SNAPSHOT_FORMATS[source], ...record(RECORD.header, fields.finish()));
   const stepRecords = [...steps, ...puts].values().map((step) => record(RECORD.ownSteps, encodeSteps([step])));
-  return [[start], pathRecords(header.record), stepRecords].values().flatMap((records) => records);
+  return chunksOf([[start], pathRecords(header.record), stepRecords]);
 }
 
 /** The records of an object that precede its state. */

@@ -17,7 +17,7 @@ import { Leader } from "./leader.js";
 import { describeFailure } from "./location.js";
 import { type Migrated, migrateCell, stateChunks } from "./migration.js";
 import { HeapShortage, MigrationBudget } from "./migration-budget.js";
-import { pathRecords, stepRecords } from "./snapshot.js";
+import { chunksOf, pathRecords, stepRecords } from "./snapshot.js";
 import type { Step } from "./steps.js";
 import { TimerQueue } from "./timer-queue.js";
 
@@ -183,7 +183,7 @@ export class StateLeader extends Leader<AppliedState> {
     if (changes !== null) yield { changes, steps: record === undefined ? steps : [...steps, { kind: "paths", record }] };
     const onCopied = yield* budget.plan(tree, "decoded");
     const maxBytes = Math.min(MAX_PART_BYTES, this.context.maxEntryBytes - PART_HEADER_BYTES);
-    const before = [pathRecords(record), stepRecords(steps)].values().flatMap((records) => records);
+    const before = chunksOf([pathRecords(record), stepRecords(steps)]);
     let isFirst = true;
     let previous: Uint8Array | null = null;
     for (const bytes of stateChunks(definition.codec, before, tree, maxBytes, onCopied)) {

@@ -38,7 +38,7 @@ const MAX_CONCURRENT = 16;
 const MAX_TRIALS = 4;
 const GIVEN_UP = "an earlier call with force has skipped it: restore it with restoreGroup and replace (--replace)";
 const IN_SHARD_TOO = "its shard has a newer copy of this object, which is restored instead";
-const AFTER_OBJECTS = "it waits for the objects of its kind that have groups of their own";
+const AFTER_OBJECTS = "it cannot be restored before the objects of its kind that have groups of their own";
 const OTHER_SHARDS = "its kind has shards that are not from this backup: remove those with force, and repeat the restore";
 
 /** The result of `host.restore`. */

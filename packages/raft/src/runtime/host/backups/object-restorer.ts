@@ -78,7 +78,9 @@ function* findShard(run: Run, { root, findObject }: RestorerParts, object: Objec
   const expiresAt = root.clock.now() + electionTimeouts(root, TIMEOUTS.restoreStop);
   const found = yield* run.request<Found>((done) => findObject(object, encodeBuiltIn({ kind: "migrate" }), expiresAt, done));
   if ("group" in found && isShard(found)) return found;
-  throw notExecuted("failed", `the object ${shown(object.name)} has just got a group of its own: try again`, { retry: "now" });
+  throw notExecuted("failed", `the object ${shown(object.name)} was created as a separate group during the restore: try again`, {
+    retry: "now",
+  });
 }
 
 function* openOnLeader(

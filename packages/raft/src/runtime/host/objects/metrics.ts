@@ -4,9 +4,13 @@ import type { KindUsage, ObjectMemory } from "./object-memory.js";
 
 const KIND_METRICS: readonly Metric<KindUsage>[] = [
   ["host_objects", "The objects in the host's shards.", ({ objects }) => objects],
-  ["host_object_bytes", "The memory that those objects take.", ({ bytes }) => bytes],
-  ["host_unmigrated_objects", "How many of those objects have yet to be migrated.", ({ unmigrated }) => unmigrated],
-  ["host_object_state_version", "The lowest state version of those objects.", ({ stateVersion }) => stateVersion ?? []],
+  ["host_object_bytes", "The approximate encoded size of the objects in the host's shards.", ({ bytes }) => bytes],
+  ["host_unmigrated_objects", "The objects in the host's shards that have yet to be migrated.", ({ unmigrated }) => unmigrated],
+  [
+    "host_object_state_version",
+    "The lowest state version of the objects in the host's shards.",
+    ({ stateVersion }) => stateVersion ?? [],
+  ],
 ];
 
 const LIMIT_METRIC: Metric<number> = [

@@ -81,7 +81,7 @@ export class ObjectMemory {
     this.#fullKinds = new Map(
       full.map(({ kind, bytes }) => [
         kind,
-        `the objects on ${this.#host.root.options.id} take ${mebibytes(total)}, which is a third of its memory, and the kind ${shown(kind)} has ${mebibytes(bytes)} of that: remove objects, add hosts with placement, or give the hosts more memory`,
+        `the objects on ${this.#host.root.options.id} take ${mebibytes(total)}, which has reached the limit of a third of its memory, and the kind ${shown(kind)} has ${mebibytes(bytes)} of that: remove objects, add hosts with placement, or give the hosts more memory`,
       ]),
     );
   }

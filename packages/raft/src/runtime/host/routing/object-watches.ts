@@ -20,7 +20,7 @@ export class ObjectWatches {
   /** A query must not run while an entry is being applied. */
   readonly #changed = new Set<Held>();
 
-  /** Returns a function that ends the wait, or null if the group is no shard. */
+  /** Returns a function that ends the wait, or null if the group is not a shard. */
   hold(node: Group, object: string, expiresAt: Micros, resume: Held["resume"]): (() => void) | null {
     const [shard, machine] = [node.executor?.shard, node.running?.runner.machine];
     if (shard === undefined || machine === undefined) return null;
