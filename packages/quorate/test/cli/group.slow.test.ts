@@ -82,9 +82,9 @@ test("groups are listed and shown through any host, within a limit, and as harml
   expect(machine).toMatchObject({ timerCount: 25, timers: { length: 20 }, events: { length: 20 }, truncated: true });
   expect(JSON.stringify(machine).length).toBeLessThan(110 * 1024);
   expect(await run(`group show plain --data b ${PATIENT}`)).toMatch(/^0 group: plain\n.*not from defineMachine/s);
-  expect(await run(`group show acme --data b ${PATIENT}`)).toMatch(/^1 .*there is no group "acme".*KIND\/NAME/);
+  expect(await run(`group show acme --data b ${PATIENT}`)).toMatch(/^1 .*there is no group or object "acme".*KIND\/NAME/);
   expect(await run(`group show ${onA.shard} --data b ${PATIENT}`)).toMatch(/^0 shard: \/org.*\nobjects: \d in /s);
-  expect(await run(`group show org/nobody --data b ${PATIENT}`)).toMatch(/^1 .*there is no group "org\/nobody"/);
+  expect(await run(`group show org/nobody --data b ${PATIENT}`)).toMatch(/^1 .*there is no group or object "org\/nobody"/);
   await hosts[1]?.close();
   expect(await run("group list --data a --timeout-ms 300")).toMatch(/^1 .*elapsed before the read could be served/);
 }, 120_000);

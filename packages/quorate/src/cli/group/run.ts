@@ -19,7 +19,7 @@ export async function groupCommand(settings: GroupSettings, write: Write): Promi
   const fail = (error: unknown): never => {
     if (error instanceof RaftError && error.reason === "groupNotFound")
       throw new CommandFailure(
-        `there is no group ${shown(name)}: see quorate group list, and write an object's name as KIND/NAME`,
+        `there is no group or object ${shown(name)}: see quorate group list${name.includes("/") ? "" : ", and write an object's name as KIND/NAME"}`,
       );
     throw failureOf(error, directory, "");
   };

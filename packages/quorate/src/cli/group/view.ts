@@ -90,6 +90,7 @@ function failureLines({ what, id, handler, attempts, error }: ShownStuck): strin
     "",
     `${item} has failed ${attempts === 1 ? "once" : `${grouped(attempts)} times`} on this leader`,
     `last error: ${error}`,
+    `It is retried until it succeeds. Fix the cause, or call admin.${what === "event" ? "dropEvent" : "cancelTimer"}(${id}) in your program.`,
   ];
 }
 

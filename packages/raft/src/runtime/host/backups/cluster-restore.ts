@@ -227,7 +227,7 @@ export class RestoreRun {
     if (isFirst && obstacles.length > 0)
       throw notExecuted(
         "invalidArgument",
-        `the cluster already has ${groupsText(obstacles)}, and a restore never overwrites data. Restore into new hosts before clients reach them, or roll single groups back with restoreGroup and replace. Nothing was changed`,
+        `the cluster already has ${groupsText(obstacles)}, and a restore never overwrites data. Restore into new hosts before clients reach them, or roll single groups back with restoreGroup and replace (quorate group restore --replace). Nothing was changed`,
         { reason: "groupExists", value: obstacles },
       );
     const refusal = this.#parts.capacity.refusalOfMore(groups.length - existing.length);
