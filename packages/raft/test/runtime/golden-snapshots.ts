@@ -69,6 +69,7 @@ class Node {
     this.#observation = {
       isOnDisk: named.has("on-disk"),
       isOnHost: named.has("on-host"),
+      isShard: named.has("shard"),
       logStart: 0,
       applied: 0,
       barrier: 0,

@@ -19,6 +19,8 @@
  * 9. A snapshot is also due when the log *on disk* exceeds a slack plus a multiple of the last snapshot. Every batch takes at least
  *    4 KiB, so commands that arrive one at a time would fill gigabytes before rule 1 applies. Members differ in their batches, so
  *    these *early* snapshots are an exception to rule 2.
+ * 10. A shard's snapshot is mostly a copy of its pages, which costs far less than replaying commands, and a restart replays all shards.
+ *    It is therefore also due after a few thousand commands, or more in a large shard.
  *
  * The limits of rule 1 are `snapshotLogEntries`, `snapshotLogBytes` and `maxSnapshotLogBytes`. A state is large from 16 MiB for
  * rules 1 and 8, and from 8 MiB for rules 6 and 7. Outside a host, rule 6 applies from 1 MiB. Rules 6 and 7 do not apply if
@@ -33,6 +35,9 @@ const MEBIBYTE = 1024 * 1024;
 const LARGE_BYTES = 16 * MEBIBYTE;
 /** With a large state, the log may grow to this multiple of `snapshotLogEntries`. This bounds the replay at startup. */
 const LARGE_ENTRIES_FACTOR = 10;
+/** A shard's snapshot costs about a tenth as much as applying one command for each of this many bytes, and at least this many commands. */
+const SHARD_BYTES_PER_COMMAND = 512;
+const MIN_SHARD_COMMANDS = 10_000;
 /** During a migration, the log may grow to this multiple of its usual size, which leaves space for a whole new state. */
 const MIGRATION_FACTOR = 4;
 /** If the log outgrows the snapshot's progress by this much, several chunks are written together, up to this many bytes. */
@@ -78,6 +83,8 @@ export interface Writing {
 export interface Observation {
   readonly isOnDisk: boolean;
   readonly isOnHost: boolean;
+  /** False if the options ask for a long log. */
+  readonly isShard: boolean;
   readonly logStart: Index;
   readonly applied: Index;
   /** 0 if there is none, as for every on-disk state machine. */
@@ -204,6 +211,7 @@ export function mayWait(limits: Limits, seen: Observation, share: number): boole
 }
 
 function isDue(limits: Limits, seen: Observation, entries = seen.entries, bytes = seen.bytes): boolean {
+  if (seen.isShard && entries >= Math.max(MIN_SHARD_COMMANDS, seen.snapshotBytes / SHARD_BYTES_PER_COMMAND)) return true;
   if (entries < limits.snapshotLogEntries && bytes < maxLogGrowth(limits)) return false;
   const stateBytes = seen.isOnDisk ? 0 : seen.snapshotBytes;
   if (seen.isMigrating && stateBytes + bytes >= LARGE_BYTES)

@@ -87,6 +87,7 @@ export class SnapshotWork implements Snapshotter {
     return {
       isOnDisk,
       isOnHost: group.hostProcess.passes !== null,
+      isShard: group.hostProcess.logBudgets !== null && executorOf(runner.machine)?.shard !== undefined,
       logStart: raft.logStart.index,
       applied: raft.lastApplied,
       barrier: isOnDisk ? 0 : (runner.machine.logBarrier ?? 0),

@@ -1,5 +1,6 @@
 /** What a caller knows about where to send a call: the hosts that may have a group, and which of them can be asked. */
 import type { MemberId } from "../../../core/types.js";
+import type { Group } from "../../group/group.js";
 import { isSameProcess, memberName } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import { type HostView, hostsOf, listOf, ownIdOf, placementOf } from "../common/host-view.js";
@@ -10,6 +11,8 @@ import type { HostState } from "./rules.js";
 
 /** The leaders of removed groups are forgotten once there are this many. */
 const MAX_REMOVED = 1024;
+/** A replica applies this many entries in about the time that another host takes to reply. */
+const SHORT_REPLAY = 32;
 
 export class Candidates {
   readonly #host: HostView;
@@ -22,11 +25,11 @@ export class Candidates {
     this.#host = host;
   }
 
-  /** The hosts to try for a group, best first, and with repetitions. The local replica comes last while it cannot make progress. */
+  /** The hosts to try for a group, best first, and with repetitions. The local replica comes last while it would make calls wait. */
   *of(record: GroupRecord, located: readonly string[] | null): Generator<MemberId, void> {
     const node = this.#host.nodeOf(record.group);
     const own = ownIdOf(this.#host.root);
-    if (own !== null && node !== undefined && isHealthy(node)) yield own;
+    if (own !== null && node !== undefined && isHealthy(node) && !isReplaying(node)) yield own;
     let isListed = node?.isNonMember === false;
     for (const id of this.#likelyVoters(record, located))
       if (id === own) isListed = true;
@@ -72,4 +75,9 @@ export class Candidates {
     if (list === "notStarted" || this.#leaders.size < list.size + MAX_REMOVED) return;
     for (const group of this.#leaders.keys()) if (!list.has(group)) this.#leaders.delete(group);
   }
+}
+
+/** After a restart, a replica has a leader long before it has applied its log. */
+function isReplaying({ running }: Group): boolean {
+  return running?.catchUp.hasCaughtUp === false && running.catchUp.leaderCommit - running.raft.lastApplied > SHORT_REPLAY;
 }

@@ -271,3 +271,18 @@ describe("objects that have groups", () => {
     expect([await world.settled(org.list()), world.groupsOf("a").includes("org/acme")]).toEqual([["other"], false]);
   });
 });
+
+test("a host that has restarted sends its calls elsewhere until its replica has caught up", async () => {
+  const world = new ObjectHosts("abc", { options: ONE_SHARD });
+  const open = (at: string) => world.settled(world.on(at).objects.org("acme").open(at));
+  await open("a");
+  world.close("c");
+  for (let count = 0; count < 50; count += 1) await open("a");
+  world.start("c");
+  const replica = () => world.at("c").host.find("/org/0/1")?.node;
+  world.until("c hears from the leader", () => replica()?.leader() != null);
+  const accepted = vi.spyOn(world.node("c", "/org/0/1").proposals, "add");
+  expect([await open("c"), accepted.mock.calls.length]).toEqual([52, 0]);
+  await world.pass(1000);
+  expect([await open("c"), accepted.mock.calls.length]).toEqual([53, 1]);
+});
