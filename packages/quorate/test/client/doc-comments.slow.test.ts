@@ -21,7 +21,7 @@ declare const response: import("node:http").ServerResponse;
 const RAFT = `
 import type * as raft from "@quorate/raft";
 import { type CommittedEntry, defineMachine, openRaftHost, openRaftNode, openReplica, plainCopy } from "@quorate/raft";
-import { Rejection, restoreDirectory, withChecksums, writeBackupFile } from "@quorate/raft";
+import { loadBackup, Rejection, restoreDirectory, withChecksums, writeBackupFile } from "@quorate/raft";
 import { casRegister, checkHistory, type Operation } from "@quorate/raft/check";
 import { simulate } from "@quorate/raft/sim";
 import { createTestCluster, createTestHosts, createTestMachine, type TestCluster, type TestHosts } from "@quorate/raft/testing";
@@ -46,7 +46,7 @@ const machine = createTestMachine(seats);
 const id = "a", secret = crypto.randomUUID();
 
 type Context = raft.CommandContext<{ expire(state: unknown, id: string): void }, Events> &
-  Pick<raft.RepairContext, "timers" | "events" | "dropEvent" | "emit">;
+  Pick<raft.RepairContext, "timers" | "events" | "dropEvent" | "rewriteEvent" | "emit">;
 type Machine = raft.DefinedMachine<Map<string, number>> & raft.DefinedMachine<{ holds: Set<string> }> & { value: number };
 declare const node: raft.RaftNode<Machine>, session: raft.Session, command: Uint8Array;
 type Kinds = { counter: typeof counter; bank: typeof bank; seats: typeof seats };
