@@ -79,18 +79,31 @@ async function measureDragonboat(
   }
 }
 
+/** Go is compiled ahead of time, so this search needs no long warm-up. */
+async function fastestShards(program: string, directory: string, groups: number): Promise<number> {
+  const trials: number[] = [];
+  for (const shards of SHARDS) trials.push((await measureDragonboat(program, directory, groups, shards, MEASURE_MS)).warm);
+  return SHARDS[trials.indexOf(Math.max(...trials))] ?? 1;
+}
+
+const buildDragonboat = (): string | null => buildProgram("build-go-groups.mjs", VERSIONS.dragonboat);
+
+/** Commits per second, or null without Go. */
+export async function dragonboatRate(directory: string, groups: number): Promise<number | null> {
+  const program = buildDragonboat();
+  if (program === null) return null;
+  return (await measureDragonboat(program, directory, groups, await fastestShards(program, directory, groups), WARM_UP_MS)).warm;
+}
+
 export async function busyTable(directory: string, rounds: number): Promise<string[]> {
-  const program = buildProgram("build-go-groups.mjs", VERSIONS.dragonboat);
+  const program = buildDragonboat();
   if (program === null) throw new BenchFailure("Dragonboat could not be built: install Go, or pass --rounds 0");
   const lines = [
     `| Busy groups | Quorate, commits per second | Dragonboat ${VERSIONS.dragonboat} | Its shards | Ratio | Ratio when freshly started |`,
     "|---|---|---|---|---|---|",
   ];
   for (const groups of GROUPS) {
-    // Go is compiled ahead of time, so the search for the best number of shards needs no long warm-up.
-    const trials: number[] = [];
-    for (const shards of SHARDS) trials.push((await measureDragonboat(program, directory, groups, shards, MEASURE_MS)).warm);
-    const shards = SHARDS[trials.indexOf(Math.max(...trials))] ?? 1;
+    const shards = await fastestShards(program, directory, groups);
     const ours: Rates[] = [];
     const theirs: Rates[] = [];
     for (let round = 0; round < rounds; round += 1) {

@@ -2,7 +2,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { until } from "@quorate/test-support";
 import type { Build } from "../against/checkout.js";
+import { VERSIONS } from "../libraries/go-cluster.js";
 import { count } from "../markdown.js";
+import { dragonboatRate } from "./busy.js";
 import { compare } from "./compare.js";
 import { HOSTS, READY_WITHIN_MS, withCluster } from "./hosts.js";
 import { CALLERS_PER_HOST, fill, onAll, SHOP, type Shop, sum, updateRate } from "./shop.js";
@@ -51,12 +53,18 @@ async function rowsOf(ours: Shop, theirs: Shop, carts: number, ms: number): Prom
   return rows;
 }
 
-export function shardTable(directory: string, { library }: Build, carts: number, roundMs: number): Promise<string[]> {
-  return withCluster(directory, HOSTS, SHOP, (ours) =>
-    withCluster(directory, HOSTS, { ...SHOP, library }, async (theirs) => [
-      `| Three hosts, ${HOSTS.length * CALLERS_PER_HOST} callers | Shards | 0.14.0, with a group for each object | Ratio |`,
-      "|---|---|---|---|",
-      ...(await rowsOf(ours, theirs, Math.max(carts, 2 * MANY), roundMs)).map(([title, cells]) => `| ${title} | ${cells} |`),
-    ]),
+export async function shardTable(directory: string, { library }: Build, carts: number, roundMs: number): Promise<string[]> {
+  const rows = await withCluster(directory, HOSTS, SHOP, (ours) =>
+    withCluster(directory, HOSTS, { ...SHOP, library }, (theirs) => rowsOf(ours, theirs, Math.max(carts, 2 * MANY), roundMs)),
   );
+  const dragonboat = await dragonboatRate(directory, MANY);
+  return [
+    `| Three hosts, ${HOSTS.length * CALLERS_PER_HOST} callers | Shards | 0.14.0, with a group for each object | Ratio |`,
+    "|---|---|---|---|",
+    ...rows.map(([title, cells]) => `| ${title} | ${cells} |`),
+    "",
+    dragonboat === null
+      ? "Dragonboat was skipped, because Go is not installed."
+      : `With a group for each of ${count(MANY)} entities, Dragonboat ${VERSIONS.dragonboat} commits ${count(dragonboat)} commands per second.`,
+  ];
 }
