@@ -400,10 +400,10 @@ export const EXACTLY_ONCE: readonly Mutant[] = [
     {
       id: "MS07",
       title: "a group is captured before all groups are held",
-      find: 'if (step === "capture") return yield* capture(run, share, group);',
+      find: 'if (step === "capture") return yield* untilFailure(share, capture(run, share, group));',
       replace: `if (step === "capture") return;
         if (step === "hold") {
-          yield* hold(share, yield* this.#replicaOf(run, group));
+          yield* hold(share, this.#replicaOf(run, group));
           return yield* capture(run, share, group);
         }`,
     },
