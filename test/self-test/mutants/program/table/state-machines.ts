@@ -146,7 +146,7 @@ return value;`,
       replace: "begin(false)",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/versioned/machine.ts", "machine/versioned", [
+  ...bugsIn("packages/raft/src/machine/versioned/base-machine.ts", "machine/versioned", [
     {
       id: "VM02",
       title: "an entry's changes are applied to a state other than the one they were computed from",
