@@ -16,7 +16,7 @@ const SHARDS = [1, 2, 4, 16];
 const IN_FLIGHT = 1024;
 const BYTES = 256;
 /** Three Node.js processes on two cores need about this long under full load to compile their code. Dragonboat gets the same time. */
-const WARM_UP_MS = 20_000;
+export const WARM_UP_MS = 20_000;
 const MEASURE_MS = 5000;
 
 type Saturate = Methods["saturate"];

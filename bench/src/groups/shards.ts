@@ -4,7 +4,7 @@ import { until } from "@quorate/test-support";
 import type { Build } from "../against/checkout.js";
 import { VERSIONS } from "../libraries/go-cluster.js";
 import { count } from "../markdown.js";
-import { dragonboatRate } from "./busy.js";
+import { dragonboatRate, WARM_UP_MS } from "./busy.js";
 import { compare } from "./compare.js";
 import { HOSTS, READY_WITHIN_MS, withCluster } from "./hosts.js";
 import { CALLERS_PER_HOST, fill, onAll, SHOP, type Shop, sum, updateRate } from "./shop.js";
@@ -34,6 +34,7 @@ async function rowsOf(ours: Shop, theirs: Shop, carts: number, ms: number): Prom
   const both = async (work: (shop: Shop) => Promise<unknown>) => [await work(ours), await work(theirs)];
   await both((shop) => fill(shop, { from: 0, to: SOME, callers: CREATORS_OF_GROUPS }));
   await both((shop) => shop.a.call("startMessages", SOME, 1, 0));
+  await both((shop) => updateRate(shop, FEW, WARM_UP_MS));
   rows.push([`Commands to ${FEW} objects`, await rates((shop) => updateRate(shop, FEW, ms))]);
   rows.push([`Commands with a \`key\` to ${SOME} objects`, await rates((shop) => updateRate(shop, SOME, ms, true))]);
   rows.push([`Messages between ${SOME} objects, with \`concurrency: 16\``, await rates((shop) => messageRate(shop, 16, ms))]);
