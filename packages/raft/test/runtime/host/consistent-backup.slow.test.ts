@@ -124,7 +124,9 @@ describe("a cut", () => {
       [],
     );
     let cuts = 0;
-    world.onChunk = (_host, job, data) => void (job === "cut" && data[0] === STEP.capture && ++cuts);
+    world.onChunk = (_host, job, data) => {
+      if (job === "cut" && data[0] === STEP.capture) cuts += 1;
+    };
     let failures = 0;
     for (const name of world.namesAt("a")) {
       const node = world.node("a", name);
@@ -132,7 +134,7 @@ describe("a cut", () => {
       node.captureBackup = (date, done) => {
         if (cuts > 1) return capture(date, done);
         failures += 1;
-        node.timers.after(5_000_000, () => done(new Error("no quorum") as never, null));
+        node.timers.after(5_000_000, () => done(new Error("no quorum"), null));
       };
     }
     await world.ended(world.beginBackup("a"));
