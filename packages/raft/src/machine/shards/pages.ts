@@ -25,7 +25,7 @@ export class Pages {
   /** The memory of the pages' buffers. */
   bytes = 0;
   readonly #pages: Page[] = [];
-  /** The pages' first names. A search in a large shard is mostly cache misses, and this halves them. */
+  /** The pages' first names. They save a search from loading each page that it passes. */
   readonly #froms: string[] = [];
   #epoch = 0;
   /** A capture that is abandoned never ends, which only means that each page is copied once more. */

@@ -20,7 +20,7 @@
  *    4 KiB, so commands that arrive one at a time would fill gigabytes before rule 1 applies. Members differ in their batches, so
  *    these *early* snapshots are an exception to rule 2.
  * 10. A shard's snapshot is mostly a copy of its pages, which costs far less than replaying commands, and a restart replays all shards.
- *    It is therefore also due after a few thousand commands, or more in a large shard.
+ *    It is therefore also due after a number of commands that is proportional to the shard's size.
  *
  * The limits of rule 1 are `snapshotLogEntries`, `snapshotLogBytes` and `maxSnapshotLogBytes`. A state is large from 16 MiB for
  * rules 1 and 8, and from 8 MiB for rules 6 and 7. Outside a host, rule 6 applies from 1 MiB. Rules 6 and 7 do not apply if
@@ -35,8 +35,9 @@ const MEBIBYTE = 1024 * 1024;
 const LARGE_BYTES = 16 * MEBIBYTE;
 /** With a large state, the log may grow to this multiple of `snapshotLogEntries`. This bounds the replay at startup. */
 const LARGE_ENTRIES_FACTOR = 10;
-/** A shard's snapshot costs about a tenth as much as applying one command for each of this many bytes, and at least this many commands. */
+/** Rule 10 writes at most this many bytes of snapshots for each command. */
 const SHARD_BYTES_PER_COMMAND = 512;
+/** Spreads the fixed cost of a small shard's snapshot. */
 const MIN_SHARD_COMMANDS = 10_000;
 /** During a migration, the log may grow to this multiple of its usual size, which leaves space for a whole new state. */
 const MIGRATION_FACTOR = 4;
@@ -83,7 +84,7 @@ export interface Writing {
 export interface Observation {
   readonly isOnDisk: boolean;
   readonly isOnHost: boolean;
-  /** False if the options ask for a long log. */
+  /** Whether rule 10 applies. It does not if the options ask for a long log. */
   readonly isShard: boolean;
   readonly logStart: Index;
   readonly applied: Index;
