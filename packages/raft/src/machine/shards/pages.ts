@@ -1,12 +1,15 @@
 /**
  * The packed objects of a shard: records that are sorted by name, in pages. A page changes in place, unless a snapshot has captured it.
  * Page boundaries are local to a member, so nothing that is logged or saved may depend on them.
+ *
+ * A page's buffer is reused once neither the shard nor a snapshot holds the page, so no view of it may outlast a change of the pages.
  */
 import { checkedLengthAt, compareAt, copySwept, deadlineAt, lengthAt, nameAt, oldestKeyAt } from "./record.js";
 
 const PAGE_BYTES = 8192;
 /** A page's buffer grows and shrinks in steps of this size, so that little of it is unused. */
 const STEP_BYTES = 1024;
+const MAX_SPARE_PER_SIZE = 128;
 
 export interface Page {
   /** The page has the names from this one up to the next page's. */
@@ -17,8 +20,18 @@ export interface Page {
   oldestKey: number;
   /** The leader need not look for due timers in it before this time. */
   wakeAt: number;
-  /** The number of captures that had begun when its buffer was allocated. */
-  readonly epoch: number;
+  /** The shard and the snapshots that hold it. One that is abandoned never lets go, which only costs a copy. */
+  holders: number;
+}
+
+/** By size, for all shards. Left to the garbage collector, dead buffers would pile up, and the allocator would keep their memory. */
+const spare = new Map<number, Uint8Array[]>();
+
+/** Its holder must not use the page afterwards. */
+export function release(page: Page): void {
+  if (--page.holders > 0 || page.bytes.length > PAGE_BYTES + STEP_BYTES) return;
+  const buffers = spare.getOrInsertComputed(page.bytes.length, () => []);
+  if (buffers.length < MAX_SPARE_PER_SIZE) buffers.push(page.bytes);
 }
 
 export class Pages {
@@ -27,9 +40,6 @@ export class Pages {
   readonly #pages: Page[] = [];
   /** The pages' first names. They save a search from loading each page that it passes. */
   readonly #froms: string[] = [];
-  #epoch = 0;
-  /** A capture that is abandoned never ends, which only means that each page is copied once more. */
-  #captures = 0;
 
   /** It changes with the records. */
   get all(): readonly Page[] {
@@ -92,23 +102,21 @@ export class Pages {
     this.#splice(index, 1, ...(records.length === 0 && index > 0 ? [] : [this.#summarized(page.from, records, page)]));
   }
 
-  /** The pages as they are now. Call `release` once they are no longer needed. */
-  capture(): { readonly pages: readonly Page[]; readonly release: () => void } {
-    this.#epoch += 1;
-    this.#captures += 1;
-    const release = () => {
-      this.#captures -= 1;
-    };
-    return { pages: this.#pages.slice(), release };
+  /** The pages as they are now. Call `release` for each. */
+  capture(): Page[] {
+    for (const page of this.#pages) page.holders += 1;
+    return this.#pages.slice();
   }
 
   /** Returns a page that may be changed, and has space for `size` bytes. */
   #writable(index: number, size: number): Page {
     const page = this.#pages[index] as Page;
-    const isShared = this.#captures > 0 && page.epoch !== this.#epoch;
-    if (!isShared && size <= page.bytes.length) return page;
+    if (page.holders === 1 && size <= page.bytes.length) return page;
     const copy = this.#newPage(page.from, page.bytes.subarray(0, page.used), size, page);
-    this.#splice(index, 1, copy);
+    // `splice` would take time in proportion to the shard's size.
+    this.#pages[index] = copy;
+    this.bytes += copy.bytes.length - page.bytes.length;
+    release(page);
     return copy;
   }
 
@@ -145,16 +153,20 @@ export class Pages {
   }
 
   #newPage(from: string, records: Uint8Array, size: number, summary?: Pick<Page, "oldestKey" | "wakeAt">): Page {
-    const bytes = new Uint8Array(Math.ceil(Math.max(size, 1) / STEP_BYTES) * STEP_BYTES);
+    const length = Math.ceil(Math.max(size, 1) / STEP_BYTES) * STEP_BYTES;
+    const bytes = spare.get(length)?.pop() ?? new Uint8Array(length);
     bytes.set(records);
     const { oldestKey = Number.POSITIVE_INFINITY, wakeAt = Number.POSITIVE_INFINITY } = summary ?? {};
-    return { from, bytes, used: records.length, oldestKey, wakeAt, epoch: this.#epoch };
+    return { from, bytes, used: records.length, oldestKey, wakeAt, holders: 1 };
   }
 
   #splice(index: number, count: number, ...added: Page[]): void {
     for (const { bytes } of added) this.bytes += bytes.length;
     this.#froms.splice(index, count, ...added.map(({ from }) => from));
-    for (const { bytes } of this.#pages.splice(index, count, ...added)) this.bytes -= bytes.length;
+    for (const page of this.#pages.splice(index, count, ...added)) {
+      this.bytes -= page.bytes.length;
+      release(page);
+    }
   }
 }
 

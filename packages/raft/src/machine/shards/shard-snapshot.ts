@@ -8,8 +8,8 @@ import type { MachineCodec } from "../values/codec.js";
 import type { CellContents } from "../versioned/cell.js";
 import { objectRecords, RECORD, record, treeRecords } from "../versioned/snapshot.js";
 import type { ObjectStore } from "./object-store.js";
-import { offsetOf, type Page, sweptRecords } from "./pages.js";
-import { lengthAt, pack } from "./record.js";
+import { offsetOf, type Page, release, sweptRecords } from "./pages.js";
+import { lengthAt, MAX_RECORD_BYTES, pack } from "./record.js";
 
 /** A chunk ends with the record that brings it to this size. */
 const CHUNK_BYTES = 128 * 1024;
@@ -25,7 +25,7 @@ interface Captured {
 
 /** Captures everything that can change before it returns. */
 export function captureObjects(codec: MachineCodec, store: ObjectStore): Iterable<Uint8Array> {
-  const { pages, release } = store.pages.capture();
+  const pages = store.pages.capture();
   const cells = Array.from(store.unpacked, ([name, { cell, record: unchanged }]) => ({
     name,
     object: unchanged ?? cell.contents(cell.hasState ? cell.tree.capture() : null),
@@ -33,11 +33,7 @@ export function captureObjects(codec: MachineCodec, store: ObjectStore): Iterabl
   const { sweptBefore } = store;
   return (function* () {
     cells.sort((a, b) => (a.name < b.name ? -1 : 1));
-    try {
-      yield* chunksOf(codec, merged(codec, pages, sweptBefore, cells));
-    } finally {
-      release();
-    }
+    yield* chunksOf(codec, merged(codec, pages, sweptBefore, cells));
   })();
 }
 
@@ -48,11 +44,12 @@ function runOf(codec: MachineCodec, object: Run): Run {
   return bytes ?? object;
 }
 
-/** Yields the runs in order. Each is valid only until the next one is taken. */
-function* merged(codec: MachineCodec, pages: readonly Page[], cutoff: number, cells: readonly Captured[]): Generator<Run, void> {
+/** Yields the runs in order. Each is valid only until the next one is taken. It lets go of each page that it has passed. */
+function* merged(codec: MachineCodec, pages: Page[], cutoff: number, cells: readonly Captured[]): Generator<Run, void> {
   let next = 0;
-  for (const [index, page] of pages.entries()) {
-    const [bytes, until] = [sweptRecords(page, cutoff), pages[index + 1]?.from];
+  pages.reverse();
+  for (let page = pages.pop(); page !== undefined; page = pages.pop()) {
+    const [bytes, until] = [sweptRecords(page, cutoff), pages.at(-1)?.from];
     let at = 0;
     for (let cell = cells[next]; cell !== undefined && (until === undefined || cell.name < until); cell = cells[++next]) {
       const end = offsetOf({ bytes, used: bytes.length }, cell.name, at);
@@ -61,12 +58,15 @@ function* merged(codec: MachineCodec, pages: readonly Page[], cutoff: number, ce
       at = end;
     }
     yield bytes.subarray(at);
+    release(page);
   }
   for (const { object } of cells.slice(next)) yield runOf(codec, object);
 }
 
 function* chunksOf(codec: MachineCodec, runs: Iterable<Run>): Generator<Uint8Array, void> {
   let writer = new ByteWriter();
+  // `record` copies a chunk, so all but the first share this buffer.
+  let space: Uint8Array | undefined;
   for (let run of runs) {
     // Each such object ends a step, because the attempts to pack many in a row would block for long.
     if (!(run instanceof Uint8Array)) {
@@ -81,7 +81,8 @@ function* chunksOf(codec: MachineCodec, runs: Iterable<Run>): Generator<Uint8Arr
       run = run.subarray(end);
       if (writer.length < CHUNK_BYTES) continue;
       const chunk = record(RECORD.packed, writer.finish());
-      writer = new ByteWriter(CHUNK_BYTES + 1024);
+      space ??= new Uint8Array(CHUNK_BYTES + MAX_RECORD_BYTES);
+      writer = new ByteWriter(space);
       yield chunk;
     }
   }

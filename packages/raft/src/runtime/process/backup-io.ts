@@ -7,7 +7,8 @@ import { ifThere, readExactly, sizeOf, withFile } from "../log/read.js";
 import type { Disk } from "../ports.js";
 import { perform, type Task } from "../task.js";
 
-const READ_BYTES = 1024 * 1024;
+/** A host verifies several files at once, and their reads can all complete in one turn. */
+const READ_BYTES = 256 * 1024;
 
 /** Passes the bytes of a backup to `put`, in order. */
 export type Fill = (put: (bytes: Uint8Array) => Task<void>) => Task<void>;

@@ -29,6 +29,14 @@ export const OBJECTS: readonly Mutant[] = [
   ]),
 
   // The replicas of a shard write the same snapshot.
+  ...bugsIn(`${SHARDS}/pages.ts`, "machine/shard", [
+    {
+      id: "SH13",
+      title: "a page's buffer is reused before a snapshot has written it",
+      find: "--page.holders > 0",
+      replace: "--page.holders > 1",
+    },
+  ]),
   ...bugsIn(`${SHARDS}/shard-snapshot.ts`, SIMULATION, [
     {
       id: "SH04",

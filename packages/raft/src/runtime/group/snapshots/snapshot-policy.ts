@@ -20,7 +20,8 @@
  *    4 KiB, so commands that arrive one at a time would fill gigabytes before rule 1 applies. Members differ in their batches, so
  *    these *early* snapshots are an exception to rule 2.
  * 10. A shard's snapshot is mostly a copy of its pages, which costs far less than replaying commands, and a restart replays all shards.
- *    It is therefore also due after a number of commands that is proportional to the shard's size.
+ *    It is therefore also due after a number of commands that is proportional to the shard's size. It waits for no turn, because
+ *    every page that changes meanwhile is kept twice.
  *
  * The limits of rule 1 are `snapshotLogEntries`, `snapshotLogBytes` and `maxSnapshotLogBytes`. A state is large from 16 MiB for
  * rules 1 and 8, and from 8 MiB for rules 6 and 7. Outside a host, rule 6 applies from 1 MiB. Rules 6 and 7 do not apply if
@@ -205,7 +206,7 @@ export function turnMicros({ previousBytes, expectedBytes, writtenBytes }: Writi
  * of the allowed log growth on waiting, so that its snapshot still finishes before the next one is due.
  */
 export function mayWait(limits: Limits, seen: Observation, share: number): boolean {
-  if (share <= 0 || seen.writing?.isUrgent !== false) return false;
+  if (share <= 0 || seen.isShard || seen.writing?.isUrgent !== false) return false;
   if (maxLogGrowth(limits) < LARGE_BYTES || seen.barrier > seen.snapshotIndex) return false;
   const bytes = seen.bytes / share;
   return bytes < maxLogGrowth(limits) && !isDue(limits, seen, seen.entries / share, bytes);

@@ -286,3 +286,15 @@ test("a host that has restarted sends its calls elsewhere until its replica has 
   await world.pass(1000);
   expect([await open("c"), accepted.mock.calls.length]).toEqual([53, 1]);
 });
+
+test("the log in memory does not grow with the size of a shard", async () => {
+  const budget = 64 * 1024;
+  const world = new ObjectHosts("a", { options: { ...ONE_SHARD, snapshotLogBytes: budget / 2, maxTrailingBytes: budget / 2 } });
+  let longest = 0;
+  for (const name of namesOf(200)) {
+    await world.settled(world.on("a").objects.org(name).open("x".repeat(4096)));
+    await world.pass(100);
+    longest = Math.max(longest, world.node("a", "/org/0/1").status().logBytesInMemory);
+  }
+  expect(longest).toBeLessThan(1.5 * budget);
+});
