@@ -14,7 +14,7 @@ const MAX_REMINDERS = 1_000_000;
 const CREATORS_PER_HOST = 1000;
 const RATE_MS = 10_000;
 /** The garbage collector returns memory to the system only after some seconds. */
-const IDLE_MS = 10_000;
+const IDLE_MS = 30_000;
 
 type Members = Readonly<Record<(typeof NAMES)[number], Member>>;
 type Start = (name: (typeof NAMES)[number], options?: { readonly version?: number }) => Promise<void>;
@@ -88,7 +88,10 @@ async function operate(column: Column, members: Members, start: Start, backup: s
   const stop = () => onAll(members, (member) => member.call("close").then(() => member.kill()));
   const open = async (version: number): Promise<void> => {
     await Promise.all(HOSTS.map((name) => start(name, { version })));
-    await members.a.call("readShards");
+    await waitFor(
+      "all hosts to be ready",
+      async () => !(await onAll(members, (member) => member.call("isReady"))).includes(false),
+    );
   };
   await column.time("Restart of all hosts", members, () => stop().then(() => open(1)));
   await column.underLoad("Backup", members, () => members.a.call("backUp", backup));
