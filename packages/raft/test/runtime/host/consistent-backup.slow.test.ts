@@ -1,8 +1,10 @@
 /** Backups as consistent cuts, and restores with shards. test/sim/groups/random-messages.ts adds random faults. */
 import { describe, expect, test } from "vitest";
+import { eventKey, senderOf } from "../../../src/runtime/api/event-keys.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import { encodeManifest, MANIFEST, type Manifest } from "../../../src/runtime/host/backups/manifest.js";
 import { GroupList } from "../../../src/runtime/host/list/group-list.js";
+import { findPending } from "../../../src/runtime/host/routing/senders.js";
 import type { RaftError } from "../../../src/runtime/index.js";
 import { encodeBuiltIn } from "../../../src/runtime/wire/built-in-calls.js";
 import { addressed } from "../../../src/runtime/wire/object-calls.js";
@@ -141,6 +143,23 @@ describe("a cut", () => {
     expect([cuts, failures]).toEqual([2, 128]);
   });
 
+  test("avoids a host on which a capture has failed", async () => {
+    using world = await bank("abc", ["w", "x", "y", "z"]);
+    let hasFailed = false;
+    for (const name of world.namesAt("a")) {
+      const node = world.node("b", name);
+      const capture = node.captureBackup.bind(node);
+      node.captureBackup = (date, done) => {
+        if (hasFailed) return capture(date, done);
+        hasFailed = true;
+        done(new Error("a stalled disk"), null);
+      };
+    }
+    const cutsOnB = atStep(world, "capture", () => undefined);
+    await world.ended(world.beginBackup("a"));
+    expect([hasFailed, cutsOnB()]).toEqual([true, 1]);
+  });
+
   test("starts again if a capture is lost", async () => {
     using world = await bank();
     const cuts = atStep(world, "prepare", () => undefined);
@@ -256,6 +275,33 @@ describe("the restore of one shard", () => {
     const pending = world.beginGroup("a", shardOf(ADA));
     world.until("the old shard is being removed", () => world.listAt("a").removing.size > 0);
     expect(await world.settled(world.accounts.list())).toEqual(NAMES.toSorted());
+    await world.ended(pending);
+  });
+
+  test("keeps the keys of unlisted senders, whose events the shard may have", async () => {
+    using world = await bank();
+    await world.ended(world.beginBackup("a"));
+    const [{ root, routing }, key] = [world.at("a").host, eventKey(senderOf("account/gone"), 1, 1)];
+    const isKept = () =>
+      world.settled(new Promise((done) => findPending(root, routing, [key], (pending) => done(pending.has(key)))));
+    expect(await isKept()).toBe(false);
+    const pending = world.beginGroup("a", shardOf(ADA));
+    world.until("the old shard is being removed", () => world.listAt("a").removing.size > 0);
+    expect(await isKept()).toBe(true);
+    await world.ended(pending);
+  });
+
+  test("is refused while the group of one of its objects is being replaced", async () => {
+    let files: Files;
+    {
+      using source = await bank("a", [], [ADA]);
+      files = source.backUp();
+    }
+    using world = await bank("abc", [ADA], []);
+    await world.ended(world.beginBackup("a"));
+    const pending = world.beginGroup("a", `account/${ADA}`);
+    world.until("the old group is being removed", () => world.listAt("a").removing.size > 0);
+    await expect(world.ended(world.with(files).beginGroup("a", shardOf(ADA)))).rejects.toThrow("has a group of its own");
     await world.ended(pending);
   });
 

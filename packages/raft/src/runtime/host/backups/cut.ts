@@ -144,7 +144,8 @@ export class Cut {
   *#onAll(step: CutRequest["step"]): Task<void> {
     const { failures } = yield* this.#ask(step, this.captured);
     const failed = this.captured.filter(({ record }) => failures.has(record.group));
-    for (const { record, host } of failed) this.#parts.replicas.suspect(host, record.group);
+    // After a failed hold or capture, a host skips its other groups, which may have the same fault.
+    for (const { record, host } of failed) this.#parts.replicas.suspect(host, step === "release" ? record.group : undefined);
     const [first] = failed;
     if (first !== undefined)
       throw new Error(`the ${step} of the group ${shown(first.record.name)} has failed: ${failures.get(first.record.group)}`);

@@ -63,8 +63,8 @@ export class SingleRestore {
     const object = backup.kind === undefined ? null : objectNamed(name);
     const isGrouped = object !== null && (yield* restorer.prepare(run)).isGrouped(object);
     if (isShard(saved) && isGrouped) throw inTwoPlaces(name);
-    if (isShard(backup)) yield* this.#checkHasNoGroupedObject(disk, saved);
     if (isShard(saved)) yield* restorer.awaitShardSupport(run);
+    if (isShard(backup)) yield* this.#checkHasNoGroupedObject(disk, saved);
     if (object === null || isGrouped || !(yield* restorer.awaitProtocol(run))) return yield* this.asGroup(backup, saved.members);
     const machine = yield* this.#load(disk, saved);
     const list = listOf(started(this.#parts.root));
@@ -105,8 +105,8 @@ export class SingleRestore {
 
   /** The object's group would hide the shard's copy, which would then reappear once the object is removed. */
   *#checkHasNoGroupedObject(disk: Disk, shard: SavedGroup): Task<void> {
-    const [{ groups }, shardOf] = [yield* this.#restorer.prepare(this.#run), shardFinder([shard])];
-    const grouped = [...groups].filter(({ name, kind }) => kind === shard.kind && shardOf(name) !== undefined);
+    const [{ records }, shardOf] = [yield* this.#restorer.prepare(this.#run), shardFinder([shard])];
+    const grouped = records.filter(({ name, kind }) => kind === shard.kind && shardOf(name) !== undefined);
     const machine = grouped.length === 0 ? null : yield* this.#load(disk, shard);
     const duplicate = grouped.find(({ name }) => hasObject(machine, name));
     if (duplicate !== undefined) throw inTwoPlaces(duplicate.name);

@@ -277,6 +277,11 @@ export class GroupList implements StateMachine {
     return this.#removing;
   }
 
+  /** The groups that are listed, being removed or reserved. Each of them can hold data. */
+  get records(): readonly GroupRecord[] {
+    return [...this.groups, ...this.#removing.values(), ...Array.from(this.reservations.all, ({ record }) => record)];
+  }
+
   isRemoving(group: number): boolean {
     return this.#removing.has(group);
   }

@@ -36,7 +36,7 @@ function* askSenders(root: Root, routing: Routing, keys: readonly string[]): Tas
   const bySender = Map.groupBy(keys, (key) => (list.names.ofSender(senderIn(key)).length === 0 ? null : senderIn(key)));
   // Several names can have one hash, and a group that is being removed or restored cannot be asked.
   const questions = [...bySender].flatMap(([sender, asked]) => {
-    const groups = sender === null ? [...list.groups].filter(isShard) : list.names.ofSender(sender);
+    const groups = sender === null ? list.records.filter(isShard) : list.names.ofSender(sender);
     return groups.map(({ name, group }) => ({ name, asked, isListed: list.has(group) }));
   });
   const ask = function* ({ name, asked, isListed }: (typeof questions)[number]): Task<void> {
