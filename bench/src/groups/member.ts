@@ -114,7 +114,7 @@ const METHODS = {
     const times = await Promise.all(calls);
     return { times, failed };
   },
-  isReady: async () => (await host.readiness()).ready,
+  isReady: () => host.readiness().ready,
   identity: () => ({ name: host.status().host.id, address }),
   async addHosts(hosts: readonly { readonly name: string; readonly address: string }[]) {
     await host.membership.add(hosts, PATIENT);
