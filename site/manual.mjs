@@ -15,6 +15,7 @@ const CODE_OR_LINK = /^ *```.*?^ *```|`[^`\n]*`|\[((?:`[^`\n]*`|[^[\]`])*)\]\(([
 
 export const PAGES = [
   ...readdirSync(ROOT),
+  "bench/README.md",
   "examples/ledger/README.md",
   ...readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" }).map((name) => `docs/${name.replaceAll("\\", "/")}`),
 ].filter((path) => path.endsWith(".md"));

@@ -10,7 +10,7 @@ import { placementTables } from "./groups/placement.js";
 import { routeTables } from "./groups/routes.js";
 import { scaleOutTable } from "./groups/scale-out.js";
 import { shardTable } from "./groups/shards.js";
-import { runBench } from "./one-table.js";
+import { runBench, type Table } from "./one-table.js";
 
 /** Release 0.14.0. A directory with a built checkout saves building it. */
 const LAST_WITHOUT_SHARDS = process.env["BENCH_RELEASE"] ?? "58434681";
@@ -94,23 +94,24 @@ await runBench({
   async measure(numbers, { directory }) {
     const { "large-mib": largeMiB, "routed-writes": perSecond, "object-ms": roundMs } = numbers;
     const shops = [numbers.carts, numbers["more-carts"]].filter((carts) => carts > 0);
-    const parts: [size: number, measure: (size: number) => Promise<readonly string[]>][] = [
-      [numbers.rounds, (rounds) => busyTable(directory, rounds)],
-      [numbers["loss-groups"], (groups) => hostLossTable(directory, groups)],
-      [numbers["spread-groups"], (groups) => scaleOutTable(directory, groups)],
-      [numbers["routed-groups"], (groups) => routeTables(directory, groups)],
+    const parts: [name: string, size: number, measure: (size: number) => Promise<Table>][] = [
+      ["busy", numbers.rounds, (rounds) => busyTable(directory, rounds)],
+      ["host-loss", numbers["loss-groups"], (groups) => hostLossTable(directory, groups)],
+      ["scale-out", numbers["spread-groups"], (groups) => scaleOutTable(directory, groups)],
+      ["routes", numbers["routed-groups"], (groups) => routeTables(directory, groups)],
       [
+        "shards",
         numbers["compared-carts"],
         (carts) => withBuild(LAST_WITHOUT_SHARDS, (build) => shardTable(directory, build, carts, roundMs)),
       ],
-      [shops.length, () => largeShopTable(directory, shops, perSecond)],
-      [numbers["placed-groups"], (groups) => placementTables(directory, groups, perSecond)],
-      [numbers["purged-groups"], (groups) => erasureTables(directory, groups, largeMiB, perSecond)],
-      [numbers["backed-up-groups"], (groups) => backupTable(directory, groups, largeMiB, perSecond)],
-      [numbers.groups, (groups) => idleTable(directory, groups, numbers.seconds)],
+      ["large-shop", shops.length, () => largeShopTable(directory, shops, perSecond)],
+      ["placement", numbers["placed-groups"], (groups) => placementTables(directory, groups, perSecond)],
+      ["erasure", numbers["purged-groups"], (groups) => erasureTables(directory, groups, largeMiB, perSecond)],
+      ["backups", numbers["backed-up-groups"], (groups) => backupTable(directory, groups, largeMiB, perSecond)],
+      ["idle", numbers.groups, (groups) => idleTable(directory, groups, numbers.seconds)],
     ];
-    const lines: string[] = [];
-    for (const [size, measure] of parts) if (size > 0) lines.push(...(await measure(size)), "");
-    return lines.slice(0, -1);
+    const tables = new Map<string, Table>();
+    for (const [name, size, measure] of parts) if (size > 0) tables.set(`groups/${name}`, await measure(size));
+    return tables;
   },
 });

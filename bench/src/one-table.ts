@@ -1,6 +1,6 @@
 /**
  * What the benchmarks that end in one table have in common: whole numbers as options, a directory on a real disk that is gone afterwards,
- * and a place in docs/reference/benchmarks.md.
+ * and a place in the published results (output.ts).
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -26,9 +26,12 @@ export interface Bench<Name extends string> {
   readonly hasProfiles?: true;
   /** Its result has no place in the document. */
   readonly printsOnly?: true;
-  /** Gives the table, and what there is to say below it. */
-  measure(numbers: Readonly<Record<Name, number>>, where: Where): Promise<readonly string[]>;
+  /** Gives the table, or several tables by name. Each of those has its own place, so a run that skips one leaves it as it is. */
+  measure(numbers: Readonly<Record<Name, number>>, where: Where): Promise<Table | Map<string, Table>>;
 }
+
+/** The lines of a table, and what there is to say below it. */
+export type Table = readonly string[];
 
 export interface Where {
   /** Empty, and removed afterwards. */
@@ -68,10 +71,11 @@ async function run<Name extends string>(bench: Bench<Name>, words: readonly stri
   const directory = mkdtempSync(join(parent, `${name}-`));
   try {
     const execArgv = profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${resolve(profile)}`];
-    const lines = await bench.measure(values, { directory, facts, execArgv });
-    const table = [...lines, "", describeRun(facts)].join("\n");
-    process.stdout.write(`${table}\n`);
-    if (given["update-docs"] === true) updateDocument(`${table}\n`, name);
+    const result = await bench.measure(values, { directory, facts, execArgv });
+    const tables = result instanceof Map ? result : new Map([[name, result]]);
+    const stamped = (lines: Table): string => `${[...lines, "", describeRun(facts)].join("\n")}\n`;
+    process.stdout.write(stamped([[...tables.values()].map((lines) => lines.join("\n")).join("\n\n")]));
+    if (given["update-docs"] === true) for (const [part, lines] of tables) updateDocument(stamped(lines), part);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
@@ -84,7 +88,7 @@ function help<Name extends string>({ name, about, numbers, hasProfiles, printsOn
   ]);
   options.push(
     ["--dir <directory>", "where the data of the nodes goes while it runs; on a disk (default bench-data)"],
-    ...(printsOnly === true ? [] : [["--update-docs", "put the table into docs/reference/benchmarks.md"]]),
+    ...(printsOnly === true ? [] : [["--update-docs", "publish the results in docs/reference/benchmarks.md or bench/README.md"]]),
     ...(hasProfiles === true ? [["--cpu-prof <directory>", "write CPU profiles of the nodes there"]] : []),
     ["--help", "this text"],
   );

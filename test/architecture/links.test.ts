@@ -11,6 +11,8 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const PAGES = [
   ...readdirSync(ROOT).filter((name) => name.endsWith(".md")),
   ...listFiles(/^docs\/.*\.md$/),
+  "bench/README.md",
+  "examples/README.md",
   "examples/ledger/README.md",
 ];
 
