@@ -134,7 +134,7 @@ function storeMembers(codec: MachineCodec, values: Values): string {
 function storeSlice(codec: MachineCodec, values: Values): string {
   const map = new Map([[values.key(), { value: values.value() }]]);
   const depth = values.pick([0, 0, 0, 96, 97, 98]);
-  const [{ members }] = [...new StateTree(map, false).capture().slices(map, depth)] as [{ members: Member[] }];
+  const [{ members }] = [...new StateTree(map, false).capture().slices(map, depth)] as [{ members: Member[]; isJson: boolean }];
   checkSlice(codec, "map", members, () => "state.x", depth);
   return textOf(encodeChanges(codec, [{ path: ["x"], deleted: [], members, length: 0 }], false));
 }

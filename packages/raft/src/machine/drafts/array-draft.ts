@@ -235,6 +235,10 @@ export class ArrayDraft extends Draft {
 
   // ---- After the command ----
 
+  protected override get lengthBefore(): number {
+    return this.#original.length;
+  }
+
   protected override isInPlace({ key, view }: Draft): boolean {
     if (this.#kept !== null) return this.#kept[key as number] === KEPT;
     const index = (key as number) - this.#shifted;

@@ -4,6 +4,7 @@
  * not on the size of the state.
  */
 
+import { emptyLike } from "../values/capture.js";
 import { type Change, NONE } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
@@ -106,6 +107,8 @@ export class Draft {
   #growth = 0;
   /** Whether the function has deleted or added a key. */
   #isReordered = false;
+  /** Whether the function has deleted all original keys at once. They have no touches that say so. */
+  #isCleared = false;
   /** The views from a scan, by position, because indexing them would take longer. It excludes `#touches`. */
   #scanned: (object | undefined)[] | null = null;
   /** The keys of that list. A query may keep the draft of a map, whose positions change with later commands. */
@@ -152,7 +155,7 @@ export class Draft {
     this.scope.count(this);
     const touch = this.isEdited ? this.#touchOf(key) : undefined;
     if (touch !== undefined && touch.kind !== READ) return touch.value;
-    const value = this.original(key);
+    const value = this.#untouched(key);
     if (!isObject(value)) return value;
     const view = this.child(value, key);
     if (view !== undefined) return view;
@@ -168,7 +171,8 @@ export class Draft {
     if (touch?.kind === READ && touch.child === value) return;
     this.scope.checkWrite(this);
     if (touch?.kind === REPLACED || touch?.kind === ADDED) touch.value = value;
-    else if (touch === undefined ? this.original(key) !== ABSENT : touch.kind === READ) this.#write(REPLACED, key, value, touch);
+    else if (touch === undefined ? this.#untouched(key) !== ABSENT : touch.kind === READ)
+      this.#write(REPLACED, key, value, touch);
     else {
       this.#write(ADDED, key, value, touch);
       this.#growth += 1;
@@ -186,10 +190,26 @@ export class Draft {
     return true;
   }
 
+  /** Empties a map or set. It visits only the keys that the function has touched. */
+  clear(): void {
+    const { size } = this;
+    if (size === 0) return;
+    this.scope.checkWrite(this);
+    if (this.#scanned !== null) this.#indexScanned(this.#scanned);
+    for (let touch = this.#touches?.first ?? null; touch !== null; touch = touch.next) {
+      this.scope.checkScan();
+      [touch.kind, touch.value] = [DROPPED, ABSENT];
+    }
+    this.#noteChange();
+    this.isEdited = this.#isReordered = this.#isCleared = true;
+    this.#growth -= size;
+  }
+
   /** Like the iterator of a Map, this sees the changes that are made while it runs. */
   *keys(): Generator<unknown, undefined> {
     this.scope.count(this);
     for (const key of keysAfter(this.base, this.pending)) {
+      if (this.#isCleared) break;
       this.scope.checkScan();
       if (!this.hasDeleted(key)) yield key;
     }
@@ -198,7 +218,7 @@ export class Draft {
 
   /** Whether the function has deleted an original key, even if it has then set it again. */
   hasDeleted(key: unknown): boolean {
-    return this.#isReordered && (this.#touchOf(key)?.kind ?? READ) >= DELETED;
+    return this.#isReordered && (this.#isCleared || (this.#touchOf(key)?.kind ?? READ) >= DELETED);
   }
 
   /** The keys that follow the original ones. */
@@ -237,7 +257,12 @@ export class Draft {
 
   #valueOf(key: unknown): unknown {
     const touch = this.isEdited ? this.#touchOf(key) : undefined;
-    return touch === undefined || touch.kind === READ ? this.original(key) : touch.value;
+    return touch === undefined || touch.kind === READ ? this.#untouched(key) : touch.value;
+  }
+
+  /** The value of a key that the function has neither set nor deleted. */
+  #untouched(key: unknown): unknown {
+    return this.#isCleared ? ABSENT : this.original(key);
   }
 
   get baseIfUnchanged(): object | undefined {
@@ -430,7 +455,7 @@ export class Draft {
     if (!this.isEdited) return;
     const first = this.#touches?.first ?? null;
     let members: Member[] | null = null;
-    let deleted: unknown[] | null = null;
+    let deleted = this.#isCleared ? this.#collectClearing(changes, path) : null;
     for (let touch = first; touch !== null; touch = touch.next) {
       const { kind, key, value } = touch;
       if (kind === DELETED) deleted = appended(deleted, key);
@@ -442,6 +467,20 @@ export class Draft {
       if (touch.kind === ADDED) members = appended(members, [touch.key, touch.value]);
     if (members === null && deleted === null) return;
     changes.push({ path, deleted: deleted ?? NONE, members: this.checked(members ?? NONE, path), length: 0, moves: NONE });
+  }
+
+  /** Replaces the container with an empty one. No change can replace the root, so its keys are returned, to be deleted one by one. */
+  #collectClearing(changes: Change[], path: readonly unknown[]): unknown[] | null {
+    if (this.parent === null) return [...keysAfter(this.base, this.pending)];
+    const members: Member[] = [[path.at(-1), emptyLike(this.base)]];
+    // The parent's own change comes later, so an array still has its original indexes and length.
+    changes.push({ path: path.slice(0, -1), deleted: NONE, members, length: this.parent.lengthBefore, moves: NONE });
+    return null;
+  }
+
+  /** The length of an array before this command, and 0 for any other container. */
+  protected get lengthBefore(): number {
+    return 0;
   }
 
   /** A copy, because checking a value can change further children. */

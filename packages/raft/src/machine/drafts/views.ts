@@ -286,9 +286,7 @@ const SHARED_METHODS = Object.entries({
   has: (draft: Draft, key: unknown) => draft.has(key),
   delete: (draft: Draft, key: unknown) => draft.delete(key),
   keys,
-  clear(draft: Draft): void {
-    for (const key of draft.keys()) draft.delete(key);
-  },
+  clear: (draft: Draft) => draft.clear(),
   entries,
   forEach(draft: Draft, visit: (...args: unknown[]) => void, self: unknown): void {
     for (const [key, value] of entries(draft) as IterableIterator<unknown[]>) visit.call(self, value, key, draft.view);
