@@ -94,6 +94,12 @@ export function writeChanges(changes: readonly Change[]): Uint8Array {
   return written();
 }
 
+/** Like `writeChanges` for a slice of a state whose members contain nothing that JSON lacks, which the runtime encodes faster. */
+export function writeJsonSlice(change: Change): Uint8Array {
+  if ("toJSON" in Array.prototype) return writeChanges([change]);
+  return Buffer.from(JSON.stringify([[toJson(change.path), NONE, change.members, String(change.length)]]));
+}
+
 /** `length` is that of the change, which is above 0 for an array. Indexes are strings, and `undefined` is omitted. */
 export function memberInJson(member: Member, length: number): readonly unknown[] {
   const key = length > 0 ? String(member[0]) : member[0];

@@ -8,7 +8,8 @@ import type { PathRecord } from "../../runtime/api/executor.js";
 import { SNAPSHOT_PREFIX } from "../../runtime/api/versioned-data.js";
 import { StreamParser } from "../../runtime/group/snapshots/snapshot-body.js";
 import { type Capture, emptyLike, TOO_LARGE } from "../values/capture.js";
-import type { MachineCodec } from "../values/codec.js";
+import { defaultCodec, type MachineCodec } from "../values/codec.js";
+import { writeJsonSlice } from "../values/json-writer.js";
 import { checkSlice, decode, roundTrip } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
 import { type Kind, kindOfCopy, pathTo } from "../values/values.js";
@@ -221,14 +222,18 @@ export function* stepRecords(steps: readonly Step[]): Generator<Uint8Array, void
 
 /** The records of a state. With `isChecked`, throws InvalidValue for a value that the codec would change. */
 export function* treeRecords(codec: MachineCodec, capture: Capture, isChecked: boolean): Generator<Uint8Array, void> {
+  // Only a state that needs no check has been decoded and frozen by us, and only our own codec accepts read-only values.
+  const sharesFrozen = codec === defaultCodec && !isChecked;
   function* sliceRecords(container: object, path: readonly unknown[], name: string): Generator<Uint8Array, void> {
     const kind = kindOfCopy(container) as Kind;
     let length = 0;
-    for (const slice of capture.slices(container, path.length)) {
+    for (const slice of capture.slices(container, path.length, sharesFrozen)) {
       const members = "members" in slice ? slice.members : [[slice.key, emptyLike(slice.large)] as const];
       if (isChecked) checkSlice(codec, kind, members, () => name, path.length);
       if (kind === "array") length += members.length;
-      yield record(RECORD.slice, encodeChanges(codec, [{ path, deleted: [], members, length }], isChecked));
+      const change = { path, deleted: [], members, length };
+      const isJson = sharesFrozen && "members" in slice && slice.isJson;
+      yield record(RECORD.slice, isJson ? writeJsonSlice(change) : encodeChanges(codec, [change], isChecked));
       if ("large" in slice) yield* sliceRecords(slice.large, [...path, slice.key], pathTo(name, kind, slice.key));
     }
   }
