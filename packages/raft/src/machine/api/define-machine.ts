@@ -13,7 +13,6 @@ import { bytesOf, type Command, hasPeerWithout, sendCall } from "../../runtime/a
 import { rejecting } from "../../runtime/facade/promised.js";
 import { routedQueryOf } from "../../runtime/facade/route.js";
 import { notExecuted } from "../../runtime/group/outcomes.js";
-import { checkState, finished } from "../drafts/stored-tree.js";
 import { Shard } from "../shards/shard.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
@@ -26,6 +25,7 @@ import { beforeUpgrade } from "../values/temporal.js";
 import { prepareCall } from "../values/typed-call.js";
 import { InvalidValue, kindOf } from "../values/values.js";
 import { type Handler, VersionedDefinition } from "../versioned/definition.js";
+import { EncodedState } from "../versioned/encoded-state.js";
 import { VersionedMachine } from "../versioned/machine.js";
 import { checkVersioning } from "../versioned/options.js";
 import type { MachineCommands, MachineMigrations } from "../versioned/types.js";
@@ -141,19 +141,19 @@ export function defineMachine<
     checkNode(node, "watch", "use watchQuery");
     return watch(node, codec, query, watchOptions, { timeLimit: limitOf(query, timeLimit) });
   };
-  const create = (name?: string) => Object.assign(new VersionedMachine<State>(definition, name), { [NAMED_CALLS]: table });
+  const create = () => Object.assign(new VersionedMachine<State>(definition), { [NAMED_CALLS]: table });
   const named = callsByName({ commands, queries }, table, codec, encode, methodOf);
   const methods = { client, prepare, operation, watch: watchState, handle, admin, ...named };
   const kind: KindHooks = {
-    create,
-    createShard: (budget) => Object.assign(new Shard(definition, budget), { [NAMED_CALLS]: table }),
+    create: (name) => Object.assign(new VersionedMachine<State>(definition.forObjects(), name), { [NAMED_CALLS]: table }),
+    createShard: (budget) => Object.assign(new Shard(definition.forObjects(), budget), { [NAMED_CALLS]: table }),
     lacksHeldInitial: versioning.initialVersion > versioning.allowed,
     isSuccess,
     hasKey: (command) => splitKey(command) !== null,
     rejectionIn: (result) => decodeRejection(codec, result),
     bind: (port) => bindKind({ ...methods, adminOf: (target, given, object) => createAdmin(target, codec, given, object) }, port),
   };
-  return Object.assign(() => create(), methods, { [KIND]: kind }) as Definition;
+  return Object.assign(create, methods, { [KIND]: kind }) as Definition;
 }
 
 function checkNode(node: unknown, method: string, remedy: string): void {
@@ -181,11 +181,10 @@ function checkCall(codec: MachineCodec, name: string, args: unknown[], maxBytes:
   }
 }
 
-function encodeInitial(codec: MachineCodec, option: string, state: unknown): Uint8Array {
+function encodeInitial(codec: MachineCodec, option: string, state: unknown): EncodedState {
   if (kindOf(localized(state)) === null)
     throw invalid(`${option} is ${shown(state)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`);
-  asArgument("defineMachine", () => finished(checkState(state as object, option)));
-  return new Uint8Array(asArgument("defineMachine", () => roundTrip(codec, state, option).bytes));
+  return asArgument("defineMachine", () => new EncodedState(codec, state as object, option));
 }
 
 /** Most queries are anonymous, so an error names those by the start of their source. */

@@ -4,10 +4,9 @@ import { shown } from "../../runtime/api/given-options.js";
 import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import type { MachineCodec } from "../values/codec.js";
 import { encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
-import { decode } from "../values/round-trip.js";
 import type { Meter } from "../values/values.js";
 import type { Item } from "./backlog.js";
-import { pathsOf } from "./key-paths.js";
+import type { EncodedState } from "./encoded-state.js";
 import type { Versioning } from "./options.js";
 import { pendingEvent, pendingTimer } from "./pending.js";
 import type { BacklogName } from "./steps.js";
@@ -46,9 +45,9 @@ const WEEK_MS = 604_800_000;
 export class VersionedDefinition {
   readonly versioning: Versioning;
   /** The state of a new group. */
-  readonly initial: Uint8Array;
+  readonly initial: EncodedState;
   /** `initial` and `heldInitial`, by version. */
-  readonly initials: ReadonlyMap<number, Uint8Array>;
+  readonly initials: ReadonlyMap<number, EncodedState>;
   /** The key paths of `initial` and `heldInitial`, by version. */
   readonly paths: ReadonlyMap<number, string>;
   readonly codec: MachineCodec;
@@ -63,14 +62,14 @@ export class VersionedDefinition {
 
   constructor(
     versioning: Versioning,
-    initials: ReadonlyMap<number, Uint8Array>,
+    initials: ReadonlyMap<number, EncodedState>,
     functions: readonly (readonly [string, Handler])[],
     codec: MachineCodec,
   ) {
     this.versioning = versioning;
-    this.initial = initials.get(versioning.initialVersion) as Uint8Array;
+    this.initial = initials.get(versioning.initialVersion) as EncodedState;
     this.initials = initials;
-    this.paths = new Map(Array.from(initials, ([version, state]) => [version, pathsOf(decode(codec, state))]));
+    this.paths = new Map(Array.from(initials, ([version, state]) => [version, state.paths]));
     this.codec = codec;
     // The commands are own properties, so a command named like a method of the context hides that method.
     const self: unknown = Object.create(this.#context(), Object.getOwnPropertyDescriptors(Object.fromEntries(functions)));
@@ -82,6 +81,12 @@ export class VersionedDefinition {
       rewriteEvent: (id: number, name: string, payload: unknown) =>
         this.#current("rewriteEvent").rewrite(id, this.#encodeEvent(name, payload)),
     });
+  }
+
+  /** Encodes the states that objects start with, so that a new leader does not have to do that before its first heartbeat. */
+  forObjects(): this {
+    for (const state of this.initials.values()) state.whole();
+    return this;
   }
 
   /** Calls `body`, during which `this` in a command refers to `scope`. What it sets with `enterWith` ends with it. */

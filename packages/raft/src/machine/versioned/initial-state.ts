@@ -37,7 +37,7 @@ export class InitialState {
     const { initials, versioning } = definition;
     let { version } = header;
     while (initial === null && !initials.has(version) && versioning.nullSteps.has(version + 1)) version += 1;
-    return initials.get(version);
+    return initials.get(version)?.whole();
   }
 
   /** Editing the values of `initial` needs no new version, so each leader compares its own with the recorded one. */

@@ -9,6 +9,7 @@
  * Paths are stored as text, such as `state:balance,limits;state.limits:daily`.
  */
 import { MAX_PATH_BYTES } from "../../runtime/api/executor.js";
+import { localized } from "../values/realms.js";
 import { kindOf } from "../values/values.js";
 
 const MAX_PATHS = 256;
@@ -29,7 +30,7 @@ export function pathsOf(initial: unknown): string {
     const keys = Object.keys(fields).filter((key) => fields[key] !== undefined);
     if (values.length - 1 + keys.length > MAX_PATHS || !keys.every((key) => IDENTIFIER.test(key))) continue;
     listed.push(`${path}:${keys.sort().join()}`);
-    for (const key of keys) values.push([`${path}.${key}`, fields[key]]);
+    for (const key of keys) values.push([`${path}.${key}`, localized(fields[key])]);
   }
   return trimmed(listed.join(";"), MAX_PATH_BYTES);
 }

@@ -60,7 +60,8 @@ export class VersionedMachine<State extends object>
 
   constructor(definition: VersionedDefinition, objectName?: string) {
     super(definition);
-    this.cell = new Cell(objectName, new StateTree(decode(definition.codec, definition.initial) as object, true));
+    // Reads use this copy until the first leader has logged its own. Decoding it on first use could stall that leader for seconds.
+    this.cell = new Cell(objectName, definition.initial.decode());
   }
 
   get objectName(): string | undefined {

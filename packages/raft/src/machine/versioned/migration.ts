@@ -15,7 +15,7 @@ import type { Change } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
 import { localized } from "../values/realms.js";
-import { checkedMembers, decode } from "../values/round-trip.js";
+import { checkedMembers } from "../values/round-trip.js";
 import { put, StateTree } from "../values/state-tree.js";
 import { entriesOf, haveOneType, InvalidValue, isObject, isPromise, kindOf } from "../values/values.js";
 import type { Cell } from "./cell.js";
@@ -81,7 +81,7 @@ function* runMigration(
   const migrated = isNewState(result, root) ? localized(result as object) : root;
   const isCompared = migrator.needsChanges !== false || (isObject(result) && result !== root);
   const found = isCompared ? yield* differences(codec, tree.root, root) : null;
-  const expected = decode(codec, initial) as object;
+  const expected = initial.outline;
   const isLast = !versioning.migrations.keys().some((each) => each > migrator.version && each <= versioning.initialVersion);
   // Arrow functions return values by accident, as in `(state) => state.list.map(update)`, and that must not replace the state.
   const refuse = (what: string): never => {

@@ -221,7 +221,12 @@ export function* stepRecords(steps: readonly Step[]): Generator<Uint8Array, void
 }
 
 /** The records of a state. With `isChecked`, throws InvalidValue for a value that the codec would change. */
-export function* treeRecords(codec: MachineCodec, capture: Capture, isChecked: boolean): Generator<Uint8Array, void> {
+export function* treeRecords(
+  codec: MachineCodec,
+  capture: Capture,
+  isChecked: boolean,
+  rootName = "state",
+): Generator<Uint8Array, void> {
   // Only a state that needs no check has been decoded and frozen by us, and only our own codec accepts read-only values.
   const sharesFrozen = codec === defaultCodec && !isChecked;
   function* sliceRecords(container: object, path: readonly unknown[], name: string): Generator<Uint8Array, void> {
@@ -239,14 +244,19 @@ export function* treeRecords(codec: MachineCodec, capture: Capture, isChecked: b
   }
   const copy = capture.copy(capture.root);
   const root = copy === TOO_LARGE ? emptyLike(capture.root) : copy;
-  yield record(RECORD.root, isChecked ? roundTrip(codec, root, "state").bytes : codec.encode(root));
-  if (copy === TOO_LARGE) yield* sliceRecords(capture.root, [], "state");
+  yield record(RECORD.root, isChecked ? roundTrip(codec, root, rootName).bytes : codec.encode(root));
+  if (copy === TOO_LARGE) yield* sliceRecords(capture.root, [], rootName);
   capture.release();
 }
 
 /** Like `treeRecords`, followed by the end. */
-export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: boolean): Generator<Uint8Array, void> {
-  yield* treeRecords(codec, capture, isChecked);
+export function* stateRecords(
+  codec: MachineCodec,
+  capture: Capture,
+  isChecked: boolean,
+  rootName?: string,
+): Generator<Uint8Array, void> {
+  yield* treeRecords(codec, capture, isChecked, rootName);
   yield END;
 }
 
