@@ -107,7 +107,7 @@ groups:
           severity: warning
         annotations:
           summary: Cluster {{ $labels.job }} keeps changing its leader.
-          description: An event loop is blocked, or a disk or link is too slow. See docs/reference/slow-networks.md.
+          description: An event loop is blocked, or a disk or link is too slow. See docs/guides/overload.md.
 
       # This rule, the next one and QuorateRaftEventsStuck fall back to a host's totals, which cover the groups that
       # `metrics({ groups })` omits. The totals alert only while no group does, so that one problem causes one alert.
@@ -169,7 +169,7 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.job }} has members whose states differ.
-          description: See docs/guides/divergence.md.
+          description: See docs/guides/state-machine-interface.md.
 
       # For daily backups. A member forgets its last backup when it restarts, so the rule looks at the history of all members. A new
       # cluster or group has 26 hours for its first backup. The last line exempts a host's own registry, which has no backups.

@@ -9,7 +9,7 @@
  *   curl -X POST 'localhost:7502/waitlist?customer=bob'         from the second release on
  *
  * Point a readiness probe at /ready, and Prometheus at /metrics. Keep both, and /status, away from the public. config.ts lists the
- * settings. Backups and membership changes need no code here: see docs/guides/production.md.
+ * settings. Backups and membership changes need no code here: see docs/guides/deployment.md.
  */
 import { once } from "node:events";
 import { appendFile } from "node:fs/promises";

@@ -35,6 +35,6 @@ it("the guide's example history gives the documented output and exit code", () =
 });
 
 it("the reference lists every model", () => {
-  const page = readFileSync(new URL("../../../../docs/reference/histories.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../docs/guides/checker.md", import.meta.url), "utf8");
   for (const name of MODEL_NAMES) expect(page).toContain(`| \`${name}\` |`);
 });

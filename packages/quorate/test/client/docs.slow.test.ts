@@ -16,9 +16,7 @@ function docCommentExamples(): readonly string[] {
   return [OPENING, ...examples];
 }
 
-const STORE_GUIDES = ["guides/keys", "guides/locks", "guides/connecting", "guides/shutdown", "reference/running-work"].map(
-  (page) => `docs/${page}.md`,
-);
+const STORE_GUIDES = ["keys", "locks", "connecting", "shutdown"].map((page) => `docs/guides/${page}.md`);
 
 test.concurrent.each([
   ["the store's guides", [OPENING, ...STORE_GUIDES.flatMap(examplesIn)], 13],
@@ -50,23 +48,22 @@ test.skipIf(!hasZod())("the example of a schema runs, and prints what it says", 
 });
 
 test("the examples of the in-memory store run, and print what they say", async () => {
-  const examples = examplesIn("docs/guides/testing.md").filter((example) => !example.includes("startCluster"));
+  const examples = examplesIn("docs/guides/testing-the-store.md").filter((example) => !example.includes("startCluster"));
   expect(examples.length).toBeGreaterThanOrEqual(2);
   expect(await runProgram(examples.join("\n"))).toEqual(examples.flatMap(promised));
 });
 
 test.each([
   [
-    "state-machines.md",
-    ["70", "30", "insufficient funds { balance: 30 }", "65", "sending the ticket for A1", "expire", "0", "nothing found"],
+    "state-machines.md simulator.md",
+    ["70", "30", "insufficient funds { balance: 30 }", "65 65", "sending the ticket for A1", "nothing found"],
   ],
-  ["test-clusters.md", ["1", "[ 'coffee' ]", "true", "[ 1, 2, 3 ]", "true"]],
-  ["test-hosts.md", ["[ 'ada' ]", "[ 'ada' ]"]],
+  ["testing-state-machines.md", ["abandon", "[]", "[ 'ada' ]", "[ 'ada' ]", "[ 'coffee' ]", "true"]],
   ["state-machine-interface.md", ["reserved", "Ada"]],
 ])(
-  "the state machine of docs/guides/%s runs as one program",
-  async (page, expected) => {
-    const examples = examplesIn(`docs/guides/${page}`);
+  "the examples of %s run as one program",
+  async (pages, expected) => {
+    const examples = pages.split(" ").flatMap((page) => examplesIn(`docs/guides/${page}`));
     const [port] = await freePorts(3);
     const program = examples.join("\n").replace("7400", String(port)).replace("seeds: 100,", "seeds: 2, stormMicros: 2_000_000,");
     const printed = await runProgram(program);

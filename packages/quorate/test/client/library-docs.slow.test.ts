@@ -1,13 +1,11 @@
 /** Compiles and runs the examples in the guides to operating a Raft node. */
 import { freePorts } from "@quorate/test-support";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { examplesIn, promised, runProgram } from "./page-program.js";
 
-test.each(["membership.md", "disaster.md", "production.md"])("the program in %s prints what it promises", async (page) => {
+test.each(["membership.md", "disaster.md"])("the program in %s prints what it promises", async (page) => {
   const ports = await freePorts(2);
-  vi.stubEnv("CLUSTER_TOKEN", "restored");
   const program = examplesIn(`docs/guides/${page}`)
-    // That loop needs a cluster of hosts, so restore-guide.slow.test.ts runs it.
     .join("\n")
     .replaceAll(/:740(\d)/g, (_port, position) => `:${ports[Number(position)]}`);
   expect(await runProgram(program)).toEqual(promised(program));

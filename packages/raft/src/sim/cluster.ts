@@ -69,7 +69,7 @@ export interface ClusterOptions<Machine extends StateMachine> {
   readonly coverage: Coverage;
   readonly observers: readonly Observer[];
   readonly complain: (text: string) => never;
-  /** Called for every record of the trace (docs/reference/trace-format.md). Null: no trace. */
+  /** Called for every record of the trace (docs/guides/simulator.md). Null: no trace. */
   readonly trace: ((record: TraceRecord) => void) | null;
   /** Syncs of the log do nothing, as in a build that forgot to call them. */
   readonly withoutSync: boolean;

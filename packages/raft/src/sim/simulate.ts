@@ -158,7 +158,7 @@ export function explainFinding<Machine extends StateMachine, State>(
   return { seed: finding.plan.seed, complaint: finding.complaint, ...explained };
 }
 
-/** Runs a failing plan once more and describes what happens. `trace` gets every step (docs/reference/trace-format.md). */
+/** Runs a failing plan once more and describes what happens. `trace` gets every step (docs/guides/simulator.md). */
 export function explainPlan<Machine extends StateMachine, State>(
   plan: Plan,
   workload: Workload<Machine, State>,

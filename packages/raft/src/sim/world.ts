@@ -67,7 +67,7 @@ export interface WorldOptions<Machine extends StateMachine, State> {
   readonly withoutSync?: boolean;
   /** Additional observers. They do not affect the run. */
   readonly observers?: readonly Observer[];
-  /** Called for every record of the trace (docs/reference/trace-format.md). */
+  /** Called for every record of the trace (docs/guides/simulator.md). */
   readonly trace?: (record: TraceRecord) => void;
   /** Checks every step against the reference model. Default true. */
   readonly withReference?: boolean;

@@ -16,7 +16,8 @@ type Factory = (id: string) => StateMachine;
 
 /**
  * Starts a cluster of real nodes on a simulated network, disks and clock, and resolves once it has a leader. `stateMachine` is a
- * definition, or a function that creates a `StateMachine` for the node with the given ID. See docs/guides/test-clusters.md.
+ * definition, or a function that creates a `StateMachine` for the node with the given ID. See
+ * docs/guides/testing-state-machines.md.
  *
  * ```ts
  * await using cluster = await createTestCluster(counter, { seed: 7 });

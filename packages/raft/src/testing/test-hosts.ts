@@ -23,7 +23,7 @@ const MAX_DESCRIBED = 5;
 
 /**
  * Starts real hosts on a simulated network, disks and clock, and resolves once they serve. `hostOptions` are options of
- * `openRaftHost`, or a function that returns them for the host with the given ID. See docs/guides/test-hosts.md.
+ * `openRaftHost`, or a function that returns them for the host with the given ID. See docs/guides/testing-state-machines.md.
  *
  * ```ts
  * await using testHosts = await createTestHosts({ objects: { counter }, placement: { replicas: 3 } }, { hosts: 4, seed: 7 });

@@ -1,5 +1,5 @@
-// Makes every call in a request of its own, and checks which request each kind of user callback sees (docs/reference/async-context.md).
-// It needs no test runner: `app.mjs contexts` runs it.
+// Makes every call in a request of its own, and checks which request each kind of user callback sees
+// (docs/reference/state-machine-details.md). It needs no test runner: `app.mjs contexts` runs it.
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { writeFile } from "node:fs/promises";

@@ -1,4 +1,4 @@
-// A black-box test of how running work ends (docs/reference/running-work.md), which needs no test runner. It covers every combination of
+// A black-box test of how running work ends (docs/guides/shutdown.md), which needs no test runner. It covers every combination of
 // a kind of work, a style of function and a way of stopping. `app.mjs work` runs it.
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";

@@ -1,5 +1,5 @@
 /**
- * How running work ends. One rule covers jobs, `once`, `lock`, `semaphore` and `lead` (docs/reference/running-work.md).
+ * How running work ends. One rule covers jobs, `once`, `lock`, `semaphore` and `lead` (docs/guides/shutdown.md).
  *
  * A function is told to stop if a signal that it has taken is aborted, if its `check()` throws, or if the store refuses or ends one of
  * its own calls. Such a function may return early, so its return proves nothing unless it has called `markFinished`.

@@ -1,6 +1,6 @@
 /**
  * The model of one execution of a user's function. The function reaches its argument only through this class, which therefore
- * knows whether it was told to stop, and derives its result from the table in docs/reference/running-work.md.
+ * knows whether it was told to stop, and derives its result from the table in docs/guides/shutdown.md.
  */
 import type { Leadership } from "../../../src/client/index.js";
 import { type App, codeOf, type Settled, TIMER_SLACK_MS } from "./app.js";

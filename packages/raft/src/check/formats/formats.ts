@@ -7,7 +7,7 @@ import { parseJsonLines } from "./json-lines.js";
 import { withPlainLineEnds } from "./line-ends.js";
 import { quoted } from "./pairing.js";
 
-/** The format of a history file. docs/reference/histories.md describes each format. */
+/** The format of a history file. docs/guides/checker.md describes each format. */
 export type HistoryFormat = "jsonl" | "edn" | "jepsen-log";
 
 /** @internal The names of the formats. */

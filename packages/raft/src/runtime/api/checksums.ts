@@ -6,8 +6,8 @@ const CHECKSUMS = Symbol.for("quorate.checksums");
 
 /**
  * Attaches a checksum to each result of `apply`, and returns `results`. Members then compare the checksums instead of the results
- * (see docs/guides/divergence.md). Use it to detect differences in the state that no result shows, or if equal results can have
- * different bytes. A checksum is a 32-bit integer. A command whose checksum is null or missing is not compared.
+ * (see docs/guides/state-machine-interface.md). Use it to detect differences in the state that no result shows, or if equal
+ * results can have different bytes. A checksum is a 32-bit integer. A command whose checksum is null or missing is not compared.
  *
  * ```ts
  * class ByteCounter {

@@ -143,7 +143,7 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    */
   readonly maxApplyLag?: number;
   /**
-   * The maximum number of open sessions, enforced when a session is opened through this node. See docs/guides/sessions.md. 1 to
+   * The maximum number of open sessions, enforced when a session is opened through this node. See docs/guides/errors.md. 1 to
    * 1,000,000, default 1,000.
    */
   readonly maxSessions?: number;

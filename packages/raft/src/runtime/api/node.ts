@@ -338,7 +338,7 @@ export interface NodeReadiness {
   readonly reason: string | null;
 }
 
-/** A command that had different effects on different members. See docs/guides/divergence.md. */
+/** A command that had different effects on different members. See docs/guides/state-machine-interface.md. */
 export interface Divergence {
   /** The command's log index. The states may have differed earlier without affecting a command. */
   readonly index: Index;

@@ -228,7 +228,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine, Kinds ext
   group(name: string): RaftNode<Machine> | null;
   /**
    * Returns a handle for calling a group, whether or not this host has a replica. The group need not exist yet. A call to a group
-   * that does not exist fails with the reason `groupNotFound`. See docs/guides/routing.md.
+   * that does not exist fails with the reason `groupNotFound`. See docs/guides/many-groups.md.
    *
    * ```ts
    * await shop.at(host.route("acme")).order("anvil");

@@ -22,7 +22,7 @@ declare const MACHINE: unique symbol;
 
 /**
  * A handle for calling a group from any host, returned by `host.route`. It holds only the group's name, so you need not close it.
- * Pass it to a definition's `at` or `watchQuery`. See docs/guides/routing.md.
+ * Pass it to a definition's `at` or `watchQuery`. See docs/guides/many-groups.md.
  */
 export interface GroupRoute<Machine extends StateMachine = StateMachine> {
   /** The name of the group. */

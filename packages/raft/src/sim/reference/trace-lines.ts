@@ -1,5 +1,5 @@
 /**
- * A trace as lines of text (docs/reference/trace-format.md): a header with the format and its version, then one JSON object per line.
+ * A trace as lines of text (docs/guides/simulator.md): a header with the format and its version, then one JSON object per line.
  * Unknown fields and empty lines are ignored. A missing or invalid field is an error.
  */
 import { matchAcrossCopies } from "../../core/error-identity.js";

@@ -1,6 +1,6 @@
 /**
  * The records of a trace: everything that the nodes of a cluster did, in one total order. A trace is the input of the reference
- * model, and of any other tool that checks a run (docs/reference/trace-format.md has the text format).
+ * model, and of any other tool that checks a run (docs/guides/simulator.md has the text format).
  *
  * A message is always sent before it is received. The effects of a `receive` are recorded only at the end of the turn, in this
  * order: events, batch, messages, applied entries. Several `receive` records may therefore precede the events that they caused,
@@ -169,7 +169,7 @@ export interface Culprit {
   readonly index: Index;
 }
 
-/** One record of a trace (docs/reference/trace-format.md). */
+/** One record of a trace (docs/guides/simulator.md). */
 export type TraceRecord =
   | StartRecord
   | StopRecord

@@ -1,6 +1,6 @@
 /**
  * While links and disks make progress, load causes no election, no starved read and no repeated transfer
- * (docs/reference/slow-networks.md). Each seed draws a setting from the published range. `npm run suite -- slow` runs more seeds.
+ * (docs/guides/overload.md). Each seed draws a setting from the published range. `npm run suite -- slow` runs more seeds.
  */
 import { seedCount } from "@quorate/test-support";
 import { expect, test } from "vitest";

@@ -1,6 +1,6 @@
 /**
- * Detects members whose state machines have diverged although their logs are equal (docs/guides/divergence.md). It only reports:
- * no member can tell which state is the right one.
+ * Detects members whose state machines have diverged although their logs are equal (docs/guides/state-machine-interface.md). It
+ * only reports: no member can tell which state is the right one.
  *
  * Followers send the leader the checksums of their results, and the leader compares them with its own. It records a mismatch
  * together with every member's checksum at that index, and sends its mismatches to all members. Each can then warn, and the next
@@ -200,5 +200,5 @@ function isSame<Plain>(one: Plain, other: Plain): boolean {
 /** The warning for a divergence. */
 export function describeDivergence({ index, sides }: Divergence): string {
   const names = sides.map((side) => `[${side.join(", ")}]`).join(" and ");
-  return `the state machines have diverged: the command at index ${index} had different effects on ${names}, so reads and results now depend on the member. Make the program deterministic and identical on all members, then replace the members that are wrong (see docs/guides/divergence.md)`;
+  return `the state machines have diverged: the command at index ${index} had different effects on ${names}, so reads and results now depend on the member. Make the program deterministic and identical on all members, then replace the members that are wrong (see docs/guides/state-machine-interface.md)`;
 }

@@ -6,7 +6,12 @@
  * `snapshotLogBytes + maxTrailingBytes`, the largest holders reduce their logs. A group below an equal share is never asked, so one
  * that cannot reduce its log, because a follower needs it, does not make the others take a snapshot after every entry.
  *
- * The budget never delays a write, so a host that writes faster than it can take snapshots exceeds it for that time.
+ * The budget never delays a write, so a host that writes faster than it can take snapshots exceeds it for that time. The trailing
+ * entries of on-disk state machines exceed it too, and so do those of groups that have moved away, until they are deleted. A
+ * restart loads at most twice what the host keeps in memory, plus one segment.
+ *
+ * With a thousand groups and commands of several kilobytes, these snapshots lower peak throughput. Raising a retention option
+ * therefore turns the budget off, so that every group keeps its own limits.
  */
 
 import type { Micros } from "../../../core/types.js";

@@ -1,6 +1,9 @@
 /**
  * Implements `balanceLeaders`: a leader returns its group to the best healthy voter by priority and rank (group/leadership/rank.ts).
  * All hosts use the same order, and a group only ever moves up in it, so the transfers stop by themselves.
+ *
+ * The target must be caught up, run code no older than the leader's that needs no migration, and have been responsive for
+ * `TIMEOUTS.stableHost`. Migrations and membership changes are not interrupted.
  */
 
 import { isJoint } from "../../../core/membership/quorum.js";

@@ -8,6 +8,9 @@
  * 4. A step waits for a target that is unavailable. Only growth, and replacing a host that is retiring or gone, take the next in rank.
  * 5. A group cannot list two members with one name or address, so a former host is removed before its successor is added.
  * 6. A learner stays, unless its host is retiring or gone.
+ *
+ * A target is unavailable if its host is down or full, or has older code than the group's state. A group that has taken the next
+ * in rank moves back later.
  */
 import {
   type Configuration,
