@@ -13,6 +13,17 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const PASSWORD_WORKER = "api/auth/password-worker";
 const MEMBER_WORKER = "embedded/quorate-worker";
 
+const PROGRAM = ["cli/main", "cli/program", "cli/auth/prompt", "cli/calls/client-warnings"];
+const CLIENTS = ["auth/run", "jobs/run", "locks/run", "locks/hold/run", "member/member", "purge/run", "status/run", "watch/run"];
+/** What the CLI loads for each kind of command. One that is missing here may load the whole server for a shared module. */
+const STARTS = {
+  main: ["cli/main"],
+  help: [...PROGRAM, "cli/commands"],
+  get: [...PROGRAM, "cli/kv/commands", "cli/kv/run"],
+  other: [...PROGRAM, "cli/commands", ...CLIENTS.map((path) => `cli/${path}`)],
+  serve: [...PROGRAM, "cli/serve/run", "server/server", "server/open-client-port", "embedded/attachable-server"],
+};
+
 /** Writes each package to the folder of its name in `parent`. @param {string} parent */
 export async function assemble(parent) {
   await Promise.all([assembleRaft(parent), assembleQuorate(parent)]);
@@ -39,6 +50,7 @@ async function assembleQuorate(parent) {
       entries: ["cli/main", "cli/locks/hold/guard", "cli/simulate/worker"],
       chunks: "cli",
       workers: [PASSWORD_WORKER],
+      starts: STARTS,
     },
   ]);
   const dist = join(parent, "quorate/dist");

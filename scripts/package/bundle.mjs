@@ -11,15 +11,65 @@ import { esmExternalRequirePlugin } from "rolldown/plugins";
  * @property {readonly string[]} entries modules that keep their paths, without an extension
  * @property {string} chunks the folder for the code that entries share or load on first use
  * @property {readonly string[]} [workers] modules that a chunk starts as a thread, and expects next to itself
+ * @property {Readonly<Record<string, readonly string[]>>} [starts] for each start that must be quick, the modules that it loads.
+ *   The code that only `other` loads is not merged.
  */
 
 /**
  * Resolves with the paths of all modules that the output contains.
  * @param {{ from: string, to: string }} folders @param {Bundle} options
  */
-export async function bundle({ from, to }, { format, platform = "node", entries, chunks, workers = [] }) {
+export async function bundle(folders, options) {
+  const { output } = await (options.starts ? buildMerged(folders, options) : run(folders, options, { write: true }));
+  return output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : []));
+}
+
+/**
+ * With dozens of dynamic imports, the bundler splits shared code into many small chunks, and each costs about a millisecond to
+ * load. A second pass merges the chunks that the same starts load, so that each needs a few files, and no more code than before.
+ * @param {{ from: string, to: string }} folders @param {Bundle} options
+ */
+async function buildMerged(folders, options) {
+  /** Names each module after the starts that load it. @param {import("rolldown").RolldownOutput} built */
+  const namesIn = ({ output }) => {
+    const chunks = output.filter((file) => file.type === "chunk");
+    /** @type {Map<string, string>} */
+    const names = new Map();
+    for (const [start, modules] of Object.entries(options.starts ?? {})) {
+      const loaded = new Set(modules.map((module) => chunkOf(chunks, resolve(folders.from, `${module}.js`))));
+      for (const { imports } of loaded) for (const each of chunks) if (imports.includes(each.fileName)) loaded.add(each);
+      for (const id of [...loaded].flatMap(({ moduleIds, isEntry }) => (isEntry ? [] : moduleIds)))
+        names.set(id, names.has(id) ? `${names.get(id)}-${start}` : start);
+    }
+    return names;
+  };
+  const names = namesIn(await run(folders, options, { write: false }));
+  /** @param {string} id */
+  const name = (id) => (names.get(id) === "other" ? undefined : names.get(id));
+  const merged = await run(folders, options, { write: true, groups: [{ name, includeDependenciesRecursively: false }] });
+  // This also rules out cycles between merged chunks, which would change the order in which modules run.
+  for (const [id, starts] of namesIn(merged))
+    if (name(id) !== undefined && starts !== name(id))
+      throw new Error(`${id} is loaded by ${starts}, but only needed by ${name(id)}`);
+  return merged;
+}
+
+/** @param {readonly import("rolldown").OutputChunk[]} chunks @param {string} id */
+function chunkOf(chunks, id) {
+  const chunk = chunks.find(({ moduleIds }) => moduleIds.includes(id));
+  if (chunk === undefined) throw new Error(`${id} is not in the bundle`);
+  return chunk;
+}
+
+/**
+ * @param {{ from: string, to: string }} folders @param {Bundle} options
+ * @param {{ write: boolean, groups?: import("rolldown").CodeSplittingGroup[] | undefined }} pass
+ */
+function run({ from, to }, { format, platform = "node", entries, chunks, workers = [] }, { write, groups }) {
   const extension = format === "esm" ? "js" : "cjs";
-  const { output } = await build({
+  return build({
+    write,
+    ...(groups && { preserveEntrySignatures: "allow-extension" }),
     cwd: from,
     input: {
       ...Object.fromEntries(entries.map((entry) => [entry, `./${entry}.js`])),
@@ -37,6 +87,7 @@ export async function bundle({ from, to }, { format, platform = "node", entries,
       format,
       entryFileNames: `[name].${extension}`,
       chunkFileNames: `${chunks}/[name].${extension}`,
+      ...(groups && { codeSplitting: { groups } }),
       // Stack traces and error names must read as in the sources.
       keepNames: true,
       comments: { jsdoc: false },
@@ -49,5 +100,4 @@ export async function bundle({ from, to }, { format, platform = "node", entries,
     onLog: (level, log, handle) => handle(level === "warn" ? "error" : level, log),
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
   });
-  return output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : []));
 }

@@ -420,7 +420,7 @@ function named(declarations: readonly Declaration[]): readonly string[] {
 
 /** Exports that are neither in the reference nor marked as internal. */
 export function unclassified(): readonly string[] {
-  const exported = ENTRY_POINTS.filter(({ specifier }) => specifier !== "@quorate/raft/internal").flatMap(exportedBy);
+  const exported = ENTRY_POINTS.filter(({ specifier }) => !specifier.startsWith("@quorate/raft/internal")).flatMap(exportedBy);
   const classified = new Set(named(exported.filter((each) => LOCATIONS.has(each) || isHidden(each))));
   return named(exported).filter((each) => !classified.has(each));
 }

@@ -164,6 +164,7 @@ export const ENTRY_FOLDERS: ReadonlyMap<string, Folder> = new Map<string, Folder
   ["@quorate/raft/testing", "raft/testing"],
   ["@quorate/raft/internal", "raft"],
   ["@quorate/raft/internal/helpers", "raft/core"],
+  ["@quorate/raft/internal/node", "raft"],
 ]);
 
 /** What a folder may import, and whether only the types of it. */

@@ -72,8 +72,8 @@ describe("size", () => {
     expect(imported("--input-type=module", "--eval", text)).toBeLessThanOrEqual(2.25 * 1024);
   });
 
-  test("printing help imports at most 1.75 MiB", () => {
-    expect(imported(QUORATE, "get", "--help")).toBeLessThanOrEqual(1.75 * 1024);
+  test("printing help imports at most 0.75 MiB", () => {
+    expect(imported(QUORATE, "--help")).toBeLessThanOrEqual(0.75 * 1024);
   });
 });
 

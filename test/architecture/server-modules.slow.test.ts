@@ -46,6 +46,16 @@ test("a server does not load other commands, the checker, the simulator, defineM
   expect(loaded.split("\n").filter((url) => unwanted.test(url.replace(ROOT.href, "")))).toEqual([]);
 });
 
+test("quorate get loads neither other commands nor the code of a node", () => {
+  const loaded = modulesLoadedBy(`
+    const { run } = await import("./packages/quorate/dist/cli/program.js");
+    await run(["get", "--help"], {}, { out() {}, error() {} });
+    await import("./packages/quorate/dist/cli/kv/run.js");`);
+  expect(loaded).toContain("/dist/cli/kv/failover.js");
+  const unwanted = /dist\/(cli\/commands|check\/|core\/raft|runtime\/log\/|server\/server|store\/machine)/;
+  expect(loaded.split("\n").filter((url) => unwanted.test(url))).toEqual([]);
+});
+
 test("a store with default options does not load the client port, the gateway, or the code for `shared` and `thread`", () => {
   const loaded = modulesLoadedBy(`
     const { openStore } = await import("./packages/quorate/dist/index.js");

@@ -1,15 +1,9 @@
 /**
  * @quorate/raft/internal: what the `quorate` package needs besides the public API. The two packages are released together, so this
- * entry point can change in any release.
+ * entry point can change in any release. Every command of the CLI loads it, so whatever needs a node's code is in internal-node.ts.
  */
 export { matchAcrossCopies } from "./core/error-identity.js";
 export { isRecord, nearestName } from "./core/option-names.js";
-export { defaultCodec } from "./machine/values/codec.js";
-export { describeCommands } from "./machine/versioned/describe-entry.js";
-export { AS_IS_FILE, checkClusterBackup, isConsistentBackup, publishFile, sampleData } from "./offline.js";
-// The main entry point also loads `defineMachine`, which a server does not need.
-export { openRaftNode } from "./open.js";
-export { MAX_CONTROL_CONNECTIONS } from "./platform/control/control-socket.js";
 export {
   CONTROL_SOCKET,
   type ControlReply,
@@ -19,6 +13,7 @@ export {
   type ErrorData,
   type GroupsFailed,
   type ListedGroup,
+  MAX_CONTROL_CONNECTIONS,
   type MembershipMethod,
   type NodeMethods,
   type ShownGroup,
@@ -28,13 +23,9 @@ export {
 export { ControlCall, callNode } from "./platform/control/service.js";
 export { dialAt, type LocalListener, listenAt } from "./platform/control/socket-file.js";
 export { isDirectoryLocked, lockDirectory } from "./platform/disk/directory-lock.js";
-export { locateFile } from "./platform/disk/disk.js";
-export { checkLeaderless, finishRecovery, planRecoveryInPlace, prepareRecovery } from "./platform/disk/in-place.js";
-export { checkBackupTarget } from "./platform/disk/paths.js";
-export { describeEvent, type EventLine, roleWord } from "./platform/log/event-lines.js";
-export { EventLog } from "./platform/log/event-log.js";
 export { emitWarning, WARNING_NAME } from "./platform/log/process-warning.js";
 export { RepeatedWarnings } from "./platform/log/repeated-warnings.js";
+export { roleWord } from "./platform/log/role-word.js";
 export { WarningLimiter } from "./platform/log/warning-limiter.js";
 export { bound, capture, detached, emptyContextReady, isOwnScope } from "./platform/process/async-context.js";
 export { timersStayFrozen, waitInRealTime } from "./platform/process/fake-timers.js";
@@ -53,8 +44,8 @@ export { TLS_FIRST_BYTE } from "./platform/tls/handshakes.js";
 export { normalizedPem } from "./platform/tls/pem.js";
 export { otherNames, serverIdentity } from "./platform/tls/server-identity.js";
 export { whenCaWithdrawn } from "./platform/tls/withdrawal.js";
-export { openReplica, validateReplicaOptions } from "./replica.js";
 export { formatAddress, type HostAndPort, isLoopbackHost, parseAddress } from "./runtime/api/address.js";
+export { RaftError } from "./runtime/api/errors.js";
 export { WITHOUT_COMMITS } from "./runtime/api/event-stream.js";
 export {
   checkOptionNames,
@@ -94,16 +85,9 @@ export { checkSecret, PEER_AUTO_TLS_KEY } from "./runtime/api/secret.js";
 export { type ErrorSubject, type OptionNamer, StructuredError, type Wording } from "./runtime/api/structured-error.js";
 export { isUnset, unsetOption } from "./runtime/api/unset-security.js";
 export { clusterIdOf, hexadecimal } from "./runtime/cluster-id.js";
-export { hazardsOf, reclaimSpace } from "./runtime/facade/node-api.js";
 export { IF_QUORUM_LOST, notExecuted } from "./runtime/group/outcomes.js";
-export { decodeSessionEntry } from "./runtime/group/session-table/request.js";
-export { type BackupHead, BackupReader } from "./runtime/group/snapshots/backup-file.js";
-export { worstOf } from "./runtime/log/finding.js";
 export { incarnationText } from "./runtime/member-id.js";
-export type { ServerStatus } from "./runtime/offline/in-place-decisions.js";
 export { overriding } from "./runtime/overriding.js";
 export { DiskError } from "./runtime/ports.js";
 export { logLine, printable } from "./runtime/printable.js";
-export { BLOCK_PATH } from "./runtime/process/block.js";
-export { awaitsFounders } from "./runtime/process/imported.js";
 export { exposition, Histogram, type Labels, type Metric } from "./runtime/prometheus.js";

@@ -6,6 +6,7 @@
  */
 import { setTimeout } from "node:timers/promises";
 import { isatty } from "node:tty";
+import { useCompileCache } from "./compile-cache.js";
 import { StandardOutput } from "./output/standard-output.js";
 import { ask, RedrawnLine } from "./output/terminal.js";
 import type { Actions, Output } from "./program.js";
@@ -226,6 +227,7 @@ if (process.argv.slice(2).join(" ") === "etcd --version") {
   if ((await output.finish()) === null) process.exit(0);
 }
 
+useCompileCache();
 const [{ run }, { passwordPrompt }, { showClientWarnings }, { errorLine, OUTPUT_LOST }, { logLine, printable }] =
   await Promise.all([
     import("./program.js"),

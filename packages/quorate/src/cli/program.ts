@@ -101,6 +101,8 @@ Exits with 0 after a requested shutdown, 1 if the node failed, 2 if an option is
 cluster. Do not restart a removed node; you can move its data directory aside.
 `;
 
+const KEY_COMMANDS: ReadonlySet<string> = new Set(["get", "put", "del", "txn"]);
+
 /** Runs a command line (without the program name) and returns the exit code. Never throws for a user error. */
 export async function run(
   args: readonly string[],
@@ -111,7 +113,7 @@ export async function run(
   let exitCode: ExitCode = 0;
   const warn = (message: string): void => output.error(errorLine(`warning: ${message}`));
   const sources = new OptionSources(environment, warn);
-  const program = await build(args[0] === "serve" || args[0] === "etcd", actions, output, sources, (code) => {
+  const program = await build(args[0] ?? "", actions, output, sources, (code) => {
     exitCode = code;
   });
   attachLogin(program, environment, output.askPassword);
@@ -135,7 +137,7 @@ export async function run(
 }
 
 async function build(
-  onlyServe: boolean,
+  name: string,
   actions: Actions,
   output: Output,
   sources: OptionSources,
@@ -149,8 +151,10 @@ async function build(
     .addHelpText("after", notes(EXAMPLES))
     .exitOverride();
   const serve = (): void => sources.attachToServe(addServe(program, actions, ended), ["data"]);
-  // The definitions of the other commands would slow down every start of a server, and stay in its memory.
-  if (onlyServe) serve();
+  // The definitions of the other commands would slow down every start of a server, and every call from a script.
+  if (name === "serve" || name === "etcd") serve();
+  else if (KEY_COMMANDS.has(name))
+    (await import("./kv/commands.js")).addKv(program, async (settings) => ended(await actions.kv(settings)));
   else (await import("./commands.js")).addCommands(program, serve, actions, ended);
   sources.attachToClients(program);
   addHelpCommands(program);

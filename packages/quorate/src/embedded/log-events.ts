@@ -1,5 +1,6 @@
 /** Sends the member's events to the application's logger. */
-import { EventLog, WITHOUT_COMMITS } from "@quorate/raft/internal";
+import { WITHOUT_COMMITS } from "@quorate/raft/internal";
+import { EventLog } from "@quorate/raft/internal/node";
 import type { Logger } from "../client/index.js";
 import type { QuorateServer } from "../server/index.js";
 

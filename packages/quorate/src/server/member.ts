@@ -1,7 +1,7 @@
 /** Opens the Raft node of a server, from a static list of members or by discovery, behind one interface. */
 import { setTimeout } from "node:timers/promises";
 import type { Alarm, OpenExtras, RaftNode, RaftNodeOptions, ReplicaExtras, ReplicaOptions } from "@quorate/raft";
-import { openRaftNode, openReplica } from "@quorate/raft/internal";
+import { openRaftNode, openReplica } from "@quorate/raft/internal/node";
 import { RaftError } from "@quorate/raft/runtime";
 import { FeatureVersion, type KvMachine, raiseFeatureVersionCommand, startRevisionCommand } from "../store/index.js";
 import { untilReady } from "./readiness.js";

@@ -4,7 +4,8 @@
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { AS_IS_FILE, notExecuted } from "@quorate/raft/internal";
+import { notExecuted } from "@quorate/raft/internal";
+import { AS_IS_FILE } from "@quorate/raft/internal/node";
 
 export function refuseIfRestoredAsIs(directory: string): void {
   const mark = join(directory, AS_IS_FILE);

@@ -27,7 +27,8 @@ export {
 export { LEASE_POLL_MS, LeaseKeeper } from "./leases/keeper.js";
 export type { Lease, LeaseTable } from "./leases/table.js";
 export { type LeaseMember, LeaseTimer } from "./leases/timer.js";
-export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION } from "./machine.js";
+export { KvMachine, type KvMachineOptions } from "./machine.js";
+export { MAX_BUMPED_REVISION } from "./max-revision.js";
 export { OperationCounts } from "./mvcc/counts.js";
 export type { HistoryHash } from "./mvcc/history-hash.js";
 export type { RangeChunk } from "./mvcc/range-chunk.js";

@@ -41,6 +41,7 @@ import { requiredVersion } from "./command-table.js";
 import { CommandKind, decodeAttributes, type MemberAttributes } from "./commands.js";
 import { applyingLeaseExpire, applyingLeaseRevoke, applyLeaseGrant, applyLeaseRenew } from "./leases/commands.js";
 import type { LeaseTable } from "./leases/table.js";
+import { MAX_BUMPED_REVISION } from "./max-revision.js";
 import type { OperationCounts } from "./mvcc/counts.js";
 import { type HistoryHash, hashingHistory } from "./mvcc/history-hash.js";
 import { MvccStore } from "./mvcc/mvcc.js";
@@ -53,9 +54,6 @@ import { SnapshotReader } from "./snapshot/reader.js";
 import { freeze, SnapshotError, snapshotChunks } from "./snapshot/writer.js";
 import { inOneGo, type Steps } from "./steps.js";
 import type { HistoryObserver } from "./watch/history.js";
-
-/** The highest revision that a bump may reach. It leaves half of the safe integers for later writes. */
-export const MAX_BUMPED_REVISION = 2 ** 52;
 
 /** A batch yields after this many bytes of long commands, which is at most a few milliseconds of work. */
 const STEP_TXN_BYTES = 1 << 18;

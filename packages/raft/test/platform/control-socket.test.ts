@@ -8,8 +8,7 @@ import { freePort, Processes, until } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 import { defineMachine, type OpenExtras, openRaftNode, type RaftNode, type RaftNodeOptions } from "../../src/index.js";
 import { serveConnection } from "../../src/platform/control/connection.js";
-import { MAX_CONTROL_CONNECTIONS } from "../../src/platform/control/control-socket.js";
-import { CONTROL_SOCKET } from "../../src/platform/control/protocol.js";
+import { CONTROL_SOCKET, MAX_CONTROL_CONNECTIONS } from "../../src/platform/control/protocol.js";
 import { dialAt, listenAt } from "../../src/platform/control/socket-file.js";
 import { createDisk } from "../../src/platform/index.js";
 

@@ -1,5 +1,5 @@
 /** etcdserverpb.Maintenance. As in etcd, the responses of Defragment and MoveLeader have no header. */
-import { reclaimSpace } from "@quorate/raft/internal";
+import { reclaimSpace } from "@quorate/raft/internal/node";
 import { Maintenance, MoveLeaderRequestSchema } from "../../protocol/gen/maintenance_pb.js";
 import type { CallContext } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";

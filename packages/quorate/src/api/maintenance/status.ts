@@ -1,7 +1,7 @@
 /** etcdserverpb.Maintenance/Status. A member's ID is its incarnation: 64 random bits stored in its data directory. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { NodeStatus } from "@quorate/raft";
-import { hazardsOf } from "@quorate/raft/internal";
+import { hazardsOf } from "@quorate/raft/internal/node";
 import type { StatusRequest, StatusResponseSchema } from "../../protocol/gen/maintenance_pb.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Backend } from "../backend.js";

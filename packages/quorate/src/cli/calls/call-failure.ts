@@ -1,5 +1,5 @@
 /** Describes failed calls to a member, phrased to follow "host:port: ". */
-import { RaftError } from "@quorate/raft/runtime";
+import { RaftError } from "@quorate/raft/internal";
 import { authAdvice, CallError, RefusedCall } from "../../client/index.js";
 import { ProtobufError } from "../../protocol/index.js";
 import { CommandFailure, HOW_TO_LOG_IN } from "../failure.js";

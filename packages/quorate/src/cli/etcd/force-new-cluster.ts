@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { inspectDirectory } from "@quorate/raft";
-import { finishRecovery, prepareRecovery } from "@quorate/raft/internal";
+import { finishRecovery, prepareRecovery } from "@quorate/raft/internal/node";
 import { hasIdentity } from "./etcd-directory.js";
 import { misconfigured } from "./given.js";
 import { wasLastStartForced } from "./membership.js";

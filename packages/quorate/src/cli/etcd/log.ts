@@ -1,6 +1,7 @@
 /** The log of `quorate etcd`, in the format of etcd's logger (zap), so that existing log pipelines can parse it. */
 import { appendFileSync } from "node:fs";
-import { type EventLine, logLine } from "@quorate/raft/internal";
+import { logLine } from "@quorate/raft/internal";
+import type { EventLine } from "@quorate/raft/internal/node";
 import type { GivenFlags } from "./given.js";
 
 const LEVELS = ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"] as const;

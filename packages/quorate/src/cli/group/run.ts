@@ -1,5 +1,5 @@
 /** `quorate group list` and `quorate group show`. The host that they connect to asks the others. */
-import { RaftError } from "@quorate/raft";
+import { RaftError } from "@quorate/raft/internal";
 import { describeCallFailure, failureOf } from "../calls/call-failure.js";
 import { findNode, type NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";

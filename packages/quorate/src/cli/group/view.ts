@@ -1,13 +1,7 @@
 /** The output of `quorate group list` and `quorate group show`. Names and values are users' text, so every line is escaped. */
 import { inspect } from "node:util";
-import {
-  defaultCodec,
-  type ListedGroup,
-  printable,
-  type ShownGroup,
-  type ShownStuck,
-  type SocketMethods,
-} from "@quorate/raft/internal";
+import { type ListedGroup, printable, type ShownGroup, type ShownStuck, type SocketMethods } from "@quorate/raft/internal";
+import { defaultCodec } from "@quorate/raft/internal/node";
 import { alignColumns, grouped } from "../output/table.js";
 
 const ALL = Number.POSITIVE_INFINITY;

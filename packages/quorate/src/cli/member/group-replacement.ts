@@ -5,8 +5,7 @@
  * concurrent or repeated commands, only one can therefore add a member.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { RaftError } from "@quorate/raft";
-import type { Description } from "@quorate/raft/internal";
+import { type Description, RaftError } from "@quorate/raft/internal";
 import type { WantedMemberChange } from "../../server/http/members/protocol.js";
 import { describeCallFailure } from "../calls/call-failure.js";
 import { NodeClient } from "../calls/node-client.js";

@@ -1,5 +1,6 @@
 /** The requests of `quorate member` to a node, replica or host. The command applies the checks that a server applies itself. */
-import { type ChangeOptions, type MembershipProgress, RaftError } from "@quorate/raft";
+import type { ChangeOptions, MembershipProgress } from "@quorate/raft";
+import { RaftError } from "@quorate/raft/internal";
 import { CallError } from "../../client/index.js";
 import { remoteMembership } from "../../embedded/control/remote-membership.js";
 import { makeChange, refusalOf, viewOf, withSnapshots } from "../../server/http/members/changes.js";

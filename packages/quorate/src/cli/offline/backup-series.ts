@@ -2,7 +2,8 @@
 import { createReadStream } from "node:fs";
 import { lstat, readdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { type BackupHead, BackupReader, hexadecimal } from "@quorate/raft/internal";
+import { hexadecimal } from "@quorate/raft/internal";
+import { type BackupHead, BackupReader } from "@quorate/raft/internal/node";
 import { CommandFailure } from "../failure.js";
 
 const SUFFIX = /-\d{8}T\d{6}\.\d{3}Z\.backup$/;

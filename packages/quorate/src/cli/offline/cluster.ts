@@ -5,15 +5,8 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { BackupProgress, GroupFailure } from "@quorate/raft";
-import {
-  type ControlReply,
-  type ControlRequest,
-  checkClusterBackup,
-  type GroupsFailed,
-  isConsistentBackup,
-  printable,
-  type SocketMethods,
-} from "@quorate/raft/internal";
+import { type ControlReply, type ControlRequest, type GroupsFailed, printable, type SocketMethods } from "@quorate/raft/internal";
+import { checkClusterBackup, isConsistentBackup } from "@quorate/raft/internal/node";
 import { hasLiveNode } from "../../embedded/attach.js";
 import { failureOf } from "../calls/call-failure.js";
 import { NodeClient } from "../calls/node-client.js";

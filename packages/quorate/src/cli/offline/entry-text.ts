@@ -1,7 +1,8 @@
 /** Formats log entries as human-readable text. */
 
 import { type Configuration, decodeConfiguration } from "@quorate/raft/core";
-import { decodeSessionEntry, describeCommands, printable } from "@quorate/raft/internal";
+import { printable } from "@quorate/raft/internal";
+import { decodeSessionEntry, describeCommands } from "@quorate/raft/internal/node";
 import { ProtobufError } from "../../protocol/index.js";
 import { commandText, commandWrites, quoted } from "../../store/index.js";
 

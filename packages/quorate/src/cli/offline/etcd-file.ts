@@ -4,7 +4,7 @@ import { existsSync, lstatSync, readSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { publishFile } from "@quorate/raft/internal";
+import { publishFile } from "@quorate/raft/internal/node";
 import { SHA256_BYTES } from "../../api/maintenance/etcd-snapshot.js";
 import { BoltReader, EtcdSnapshotError, type Imported, importingFromEtcd } from "../../store/etcd-snapshot/index.js";
 import { CommandFailure } from "../failure.js";

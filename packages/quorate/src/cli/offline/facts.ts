@@ -1,6 +1,7 @@
 /** What the commands for stopped nodes print with `--json`: one object each. Ids are hexadecimal strings. */
 import type { BackupSummary, ScannedDirectory } from "@quorate/raft";
-import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/internal";
+import { hexadecimal, incarnationText } from "@quorate/raft/internal";
+import { worstOf } from "@quorate/raft/internal/node";
 
 export type Facts = Readonly<Record<string, unknown>>;
 

@@ -1,7 +1,8 @@
 /** Asks servers for their leader, to keep a recovery in place from splitting a working cluster. */
 import type { ScannedDirectory } from "@quorate/raft";
-import { checkLeaderless, hexadecimal, isDirectoryLocked, type ServerStatus } from "@quorate/raft/internal";
+import { hexadecimal, isDirectoryLocked } from "@quorate/raft/internal";
 import { errorMessage } from "@quorate/raft/internal/helpers";
+import { checkLeaderless, type ServerStatus } from "@quorate/raft/internal/node";
 import { hasLiveNode, hasLiveSocket } from "../../embedded/attach.js";
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { openMember } from "../calls/channels.js";

@@ -1,7 +1,8 @@
 /** What `quorate log inspect` and `quorate log verify` print. */
 
 import type { Finding, ScannedDirectory } from "@quorate/raft";
-import { hexadecimal, incarnationText, printable, worstOf } from "@quorate/raft/internal";
+import { hexadecimal, incarnationText, printable } from "@quorate/raft/internal";
+import { worstOf } from "@quorate/raft/internal/node";
 import type { ExitCode } from "../failure.js";
 import { printableJson } from "../output/table.js";
 import type { EntryRange } from "./commands.js";

@@ -1,5 +1,5 @@
 /** Tells the key-value store's data from that of a program's own state machine, which uses the same file formats. */
-import { sampleData } from "@quorate/raft/internal";
+import { sampleData } from "@quorate/raft/internal/node";
 import { isStoreSnapshot } from "../../store/index.js";
 import { CommandFailure } from "../failure.js";
 import { storeCommandText } from "./entry-text.js";

@@ -2,7 +2,8 @@
 
 import { rm } from "node:fs/promises";
 import { importDirectory, loadBackup, loadDirectory, writeBackupFile } from "@quorate/raft";
-import { checkBackupTarget, checkName, hexadecimal, incarnationText } from "@quorate/raft/internal";
+import { checkName, hexadecimal, incarnationText } from "@quorate/raft/internal";
+import { checkBackupTarget } from "@quorate/raft/internal/node";
 import { etcdSnapshotChunks } from "../../api/maintenance/etcd-snapshot.js";
 import { availableMemory, type MemoryPlan, planMemory } from "../../server/memory/plan.js";
 import { contentsOf, exportingToEtcd, type StoreContents } from "../../store/etcd-snapshot/index.js";

@@ -2,7 +2,7 @@
 import { existsSync, rmdirSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { locateFile } from "@quorate/raft/internal";
+import { locateFile } from "@quorate/raft/internal/node";
 import { DiskError } from "@quorate/raft/runtime";
 import { TOKEN_FILE } from "../../embedded/single-member.js";
 

@@ -16,16 +16,8 @@ import {
   type ScannedDirectory,
   writeBackupFile,
 } from "@quorate/raft";
-import {
-  BLOCK_PATH,
-  checkBackupTarget,
-  checkName,
-  hexadecimal,
-  incarnationText,
-  planRecoveryInPlace,
-  prepareRecovery,
-  printable,
-} from "@quorate/raft/internal";
+import { checkName, hexadecimal, incarnationText, printable } from "@quorate/raft/internal";
+import { BLOCK_PATH, checkBackupTarget, planRecoveryInPlace, prepareRecovery } from "@quorate/raft/internal/node";
 import { hasLiveNode, hasLiveSocket } from "../../embedded/attach.js";
 import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
 import { acceptAsIs } from "../../server/restored-as-is.js";

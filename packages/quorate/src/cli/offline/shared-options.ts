@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
 import type { ConnectAuthOptions, ConnectTlsOptions } from "../../client/index.js";
 import { normalizeAddress, parseAddress } from "../../client/transport/address.js";
-import { MAX_BUMPED_REVISION } from "../../store/index.js";
+import { MAX_BUMPED_REVISION } from "../../store/max-revision.js";
 import { addLoginOptions } from "../auth/login-options.js";
 import { addDataOption, addTlsOptions, type ConnectionArgs, checkDirectory, tlsOf } from "../calls/connection.js";
 import { usage } from "../failure.js";

@@ -5,7 +5,8 @@
 
 import { hostname } from "node:os";
 import type { EventOptions, NodeEvent, NodeStatus, ReplicaExtras } from "@quorate/raft";
-import { describeEvent, type EventLine, logLine, RepeatedWarnings, roleWord, WITHOUT_COMMITS } from "@quorate/raft/internal";
+import { logLine, RepeatedWarnings, roleWord, WITHOUT_COMMITS } from "@quorate/raft/internal";
+import { describeEvent, type EventLine } from "@quorate/raft/internal/node";
 import { refuseEtcdDirectory } from "../etcd/etcd-directory.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import type { ServeSettings } from "./options.js";

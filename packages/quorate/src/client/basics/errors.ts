@@ -3,8 +3,8 @@
  * "unknown", only a read can tell), and `retry` says whether the same request may succeed later ("now") or not ("never").
  */
 import { inspect } from "node:util";
-import { type ErrorSubject, matchAcrossCopies, StructuredError, type Wording } from "@quorate/raft/internal";
-import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorate/raft/runtime";
+import { type ErrorSubject, matchAcrossCopies, RaftError, StructuredError, type Wording } from "@quorate/raft/internal";
+import type { Outcome, RaftErrorCode, Retry } from "@quorate/raft/runtime";
 
 /** The possible values of a StoreError's `code`. */
 export type StoreErrorCode =

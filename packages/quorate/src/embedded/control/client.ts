@@ -1,6 +1,7 @@
 /** The client side of the control protocol. It follows the member across takeovers, and keeps its latest report. */
 import { setTimeout } from "node:timers/promises";
-import { type AbortSignalLike, type NodeStatus, RaftError } from "@quorate/raft";
+import type { AbortSignalLike, NodeStatus } from "@quorate/raft";
+import { RaftError } from "@quorate/raft/internal";
 import { CallError, StoreError } from "../../client/index.js";
 import type { Readiness } from "../../server/index.js";
 import { SocketChannel } from "../socket-channel.js";

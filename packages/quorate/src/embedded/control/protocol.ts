@@ -2,13 +2,14 @@
  * The store's form of the library's control protocol, which gives other threads and processes what the etcd API lacks: the node's
  * status, events and administration. It is one gRPC streaming method. The two ends can run different releases during a rolling reload.
  */
-import { type NodeStatus, RaftError, type RaftErrorCode } from "@quorate/raft";
+import type { NodeStatus, RaftErrorCode } from "@quorate/raft";
 import {
   dataOfError,
   type ErrorData,
   type NodeMethods,
   type ControlReply as NodeReply,
   type ControlRequest as NodeRequest,
+  RaftError,
 } from "@quorate/raft/internal";
 import { messageOf, StoreError, type StoreErrorCode } from "../../client/basics/errors.js";
 import type { Readiness } from "../../server/index.js";

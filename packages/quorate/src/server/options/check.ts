@@ -14,8 +14,8 @@ import {
   parseAddress,
   readMemberOptions,
   unsetOption,
-  validateReplicaOptions,
 } from "@quorate/raft/internal";
+import { validateReplicaOptions } from "@quorate/raft/internal/node";
 import { authSettingsOf } from "../auth-settings.js";
 import { availableMemory, planMemory } from "../memory/plan.js";
 import { checkTlsOptions, schemeOf } from "../tls/options.js";

@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { askClusterId, importDirectory, inspectDirectory } from "@quorate/raft";
-import { prepareRecovery } from "@quorate/raft/internal";
+import { prepareRecovery } from "@quorate/raft/internal/node";
 import { freePorts, Processes } from "@quorate/test-support";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { finishForcing, forceNewCluster } from "../../../src/cli/etcd/force-new-cluster.js";

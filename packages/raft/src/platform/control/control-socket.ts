@@ -12,12 +12,10 @@ import type { Disk } from "../../runtime/ports.js";
 import type { WriteLog } from "../log/event-log.js";
 import { serveConnection } from "./connection.js";
 import { callMember } from "./methods.js";
-import { CONTROL_SOCKET } from "./protocol.js";
+import { CONTROL_SOCKET, MAX_CONTROL_CONNECTIONS } from "./protocol.js";
 import { type LocalListener, listenAt } from "./socket-file.js";
 import type { Target } from "./targets.js";
 
-/** Further connections are closed at once, because each takes one of the application's file descriptors. */
-export const MAX_CONTROL_CONNECTIONS = 16;
 /** The socket is created later after these errors, which can end without a restart. */
 const SHORTAGES: ReadonlySet<string | undefined> = new Set(["EMFILE", "ENFILE", "ENOSPC", "EDQUOT"]);
 const RETRY_MS = 1000;

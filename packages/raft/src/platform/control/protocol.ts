@@ -19,6 +19,9 @@ import type { StuckItem, StuckSurvey } from "../../runtime/host/health/stuck-sur
 import type { PlacementStatus } from "../../runtime/host/placement/status.js";
 import type { Inspection } from "../../runtime/host/routing/inspection.js";
 
+/** Further connections are closed at once, because each takes one of the application's file descriptors. */
+export const MAX_CONTROL_CONNECTIONS = 16;
+
 /**
  * The socket's name in the data directory. It has the one number that the directory lock never uses, so programs that skip
  * the lock's sockets skip this one too. After a kill, the next owner of the lock removes it, even in an older release.

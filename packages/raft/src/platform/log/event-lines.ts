@@ -3,6 +3,7 @@ import type { MemberId, TransferEnd, VoteRefusal } from "../../core/index.js";
 import { describeDivergence } from "../../runtime/group/divergence/divergence.js";
 import type { NodeEvent } from "../../runtime/index.js";
 import { memberName } from "../../runtime/member-id.js";
+import { roleWord } from "./role-word.js";
 
 /** A log line, without the time and the member's name. */
 export interface EventLine {
@@ -10,13 +11,6 @@ export interface EventLine {
   readonly text: string;
   /** When repeated warnings are combined, the one with the highest weight is printed. */
   readonly weight?: number;
-}
-
-const ROLE_WORDS = { follower: "follower", preCandidate: "pre-candidate", candidate: "candidate", leader: "leader" } as const;
-
-/** A role as it is written in log lines. */
-export function roleWord(role: keyof typeof ROLE_WORDS): string {
-  return ROLE_WORDS[role];
 }
 
 /** The line for an event, or null. */
