@@ -5,6 +5,7 @@
  */
 import type { PersistBatch } from "../../core/output.js";
 import { EMPTY_BYTES, type LogItem, type LogPosition, NO_POSITION } from "../../core/types.js";
+import { SLICE_MICROS } from "../group/shared/time-slices.js";
 import type { Disk } from "../ports.js";
 import { perform, type Task } from "../task.js";
 import type { GroupWrite } from "./batch.js";
@@ -129,14 +130,20 @@ function beyondSnapshot(replayed: ReplayedGroup, snapshot: LogPosition | null): 
   return `${what}, but the log starts after index ${start.index}: newer snapshots are damaged or missing`;
 }
 
-function* replaySegments({ disk, owner, manyGroups }: LogOptions, found: readonly SegmentFile[]): Task<LogReplay> {
+function* replaySegments({ disk, clock, owner, manyGroups }: LogOptions, found: readonly SegmentFile[]): Task<LogReplay> {
   const { segments, missing } = yield* readHeaders(disk, found.slice(newestRun(found)));
   const replay = new LogReplay(owner, missing, manyGroups);
   // The replay copies what it keeps, so the next segment can reuse the buffer, whose pages are already mapped.
   let space: Uint8Array = EMPTY_BYTES;
   for (const [index, segment] of segments.entries()) {
     const bytes = yield* readWhole(disk, segment.path, undefined, space);
-    replay.add(segment, bytes, segments[index + 1]?.header ?? null);
+    let sliceEnd = clock.now() + SLICE_MICROS;
+    // A segment can take hundreds of milliseconds, and the application may already be serving requests.
+    for (const _batch of replay.add(segment, bytes, segments[index + 1]?.header ?? null)) {
+      if (clock.now() < sliceEnd) continue;
+      yield* perform((done) => clock.setImmediate(() => done(null)));
+      sliceEnd = clock.now() + SLICE_MICROS;
+    }
     if (bytes.length > space.length) space = bytes;
   }
   return replay;

@@ -82,8 +82,8 @@ export class LogReplay {
     this.damage = [...damage];
   }
 
-  /** Takes the next segment, in the order of ids. `next` is the header of the one after it, null for the last. */
-  add(segment: SegmentToRead, bytes: Uint8Array, next: SegmentHeader | null): void {
+  /** Takes the next segment, in the order of ids, and yields after each batch. `next` is the following header, null for the last. */
+  *add(segment: SegmentToRead, bytes: Uint8Array, next: SegmentHeader | null): Generator<undefined, void> {
     const { header, path } = segment;
     const foreign = foreignOwner(this.#owner, header);
     if (foreign !== null) throw new Error(`${path} ${foreign}. Nothing was changed; check which directory belongs to which node`);
@@ -102,6 +102,7 @@ export class LogReplay {
       } else if (reading.kind === "torn") this.torn = true;
       else if (reading.kind === "damaged") this.#applySalvaged(reading, path, highest);
       else throw new LogDamage(reading.finding.place, reading.finding.what);
+      yield;
     }
   }
 

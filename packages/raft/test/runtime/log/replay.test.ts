@@ -55,6 +55,19 @@ test.each([
   expect(found(written(history.replaceAll(", ", ", restart, ")))).toBe(log);
 });
 
+test("a replay lets the event loop run after each slice, also within a segment", () => {
+  const disk = written("1/1, 2/1, 3/1, 4/1, 5/1, 6/1");
+  const clock = new StillClock();
+  let [time, turns] = [0, 0];
+  clock.now = () => (time += 6000);
+  clock.setImmediate = (callback) => {
+    turns += 1;
+    callback();
+  };
+  expect(found(disk, { clock })).toBe("after 0/0: 1/1 2/1 3/1 4/1 5/1 6/1");
+  expect(turns).toBeGreaterThanOrEqual(3);
+});
+
 describe("a log with valid checksums is refused if", () => {
   test.each([
     ["an entry leaves a gap", "1/1, 3/1", "entry 3 is out of sequence"],
