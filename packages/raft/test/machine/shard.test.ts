@@ -110,6 +110,23 @@ test.each(BUDGETS)("with a budget of %d, each timer fires once when it is due, a
   for (const name of names) expect(stateOf(local.machine as never, name)).toEqual({ text: "", rings: 1 });
 });
 
+test("an idle shard packs its objects within its budget too, and their timers still fire", () => {
+  const shard: Shard = shardOf(cart, Number.POSITIVE_INFINITY)();
+  const local = leaderOf(cart, shard);
+  const names = Array.from({ length: 500 }, (_, index) => nameOf(index));
+  local.run(names.map((name) => call(name, "ringIn", [1000])));
+  pass(local, 1);
+  for (let tick = 0; tick < 200; tick += 1) {
+    if (tick % 50 === 0) local.run([call(nameOf(0), "write", [tick])]);
+    shard.tidy();
+  }
+  expect(shard.objects.unpacked.size).toBe(500);
+  for (let tick = 0; tick < 100; tick += 1) shard.tidy();
+  expect(shard.objects.unpacked.size).toBe(0);
+  pass(local, 1000);
+  for (const name of names) expect(stateOf(shard, name)).toMatchObject({ rings: 1 });
+});
+
 test("a destroyed object answers repetitions until its keys are swept, and then takes no memory", () => {
   const shard: Shard = shardOf(cart, 0)();
   const local = leaderOf(cart, shard);

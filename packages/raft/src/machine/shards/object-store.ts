@@ -3,8 +3,8 @@
  *
  * 1. Packing is local, and is never logged. `get` unpacks an object whenever anything names it, and gives the same cell on every member,
  *    whatever that member has packed.
- * 2. The least recently used cells are packed again once they exceed the budget. A cell stays if it has events, is too large, or its
- *    codec throws.
+ * 2. The least recently used cells are packed again once they exceed the budget, and all of them once the shard is idle. A cell stays
+ *    if it has events, is too large, or its codec throws.
  * 3. A sweep drops the keys of the cells at once. A record loses them when it is unpacked or saved, or by `tidy`.
  */
 import { type Linked, LinkedList } from "../../runtime/linked-list.js";
@@ -30,6 +30,8 @@ const CELL_WEIGHT = 8192;
 const WEIGHT_PER_TRIM = 1024 * 1024;
 /** A step of a scan, or a call of `tidy`, reads this many pages. */
 const PAGES_PER_STEP = 32;
+/** A shard is idle after this many calls of `tidy` without the use of an object. That is ten seconds by default. */
+const IDLE_TIDIES = 100;
 
 export class Unpacked implements Linked<Unpacked> {
   readonly cell: Cell;
@@ -79,6 +81,7 @@ export class ObjectStore {
   #unpackedBytes = 0;
   /** The name from which `tidy` goes on, or null if no record has swept keys. */
   #tidyFrom: string | null = null;
+  #tidiesSinceUse = 0;
 
   /** `budget` returns how much memory the cells may take, in bytes. */
   constructor(codec: MachineCodec, budget: () => number) {
@@ -177,8 +180,9 @@ export class ObjectStore {
       }
   }
 
-  /** Frees some of the swept keys. */
+  /** Packs some cells, and frees some of the swept keys. */
   tidy(): void {
+    this.#tidiesSinceUse += 1;
     this.trim();
     if (this.#tidyFrom === null) return;
     const { all } = this.pages;
@@ -194,7 +198,7 @@ export class ObjectStore {
 
   /** Packs cells until the others fit the budget, or `maxWeight` has been freed. */
   trim(maxWeight = WEIGHT_PER_TRIM): void {
-    const target = Math.max(this.#budget(), this.#weight - maxWeight);
+    const target = Math.max(this.#tidiesSinceUse < IDLE_TIDIES ? this.#budget() : 0, this.#weight - maxWeight);
     for (let oldest = this.#recent.first; oldest !== null && this.#weight > target; oldest = this.#recent.first) {
       const { cell, wakeAt } = oldest;
       const record = oldest.record ?? this.#tryPacking(cell);
@@ -262,6 +266,7 @@ export class ObjectStore {
   }
 
   #touch(unpacked: Unpacked): Unpacked {
+    this.#tidiesSinceUse = 0;
     if (unpacked.weight > 0 && unpacked.next === null) return unpacked;
     this.#setAside(unpacked);
     unpacked.weight = CELL_WEIGHT + unpacked.bytes;
