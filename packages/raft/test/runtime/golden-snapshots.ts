@@ -70,6 +70,7 @@ class Node {
       isOnDisk: named.has("on-disk"),
       isOnHost: named.has("on-host"),
       isShard: named.has("shard"),
+      group: number("group", 0),
       logStart: 0,
       applied: 0,
       barrier: 0,

@@ -28,7 +28,7 @@ const CHUNK_BYTES = 64 * 1024;
 const MAX_PART_BYTES = 256 * 1024;
 
 export interface BackupSource {
-  /** Returns the next bytes of the file, or null at the end. Calls must not overlap. */
+  /** Returns the next bytes of the file, or null at the end. Calls must not overlap. A capture's bytes last until the next call. */
   readonly next: (done: (error: Error | null, bytes: Uint8Array | null) => void) => void;
   readonly close: () => void;
 }
@@ -93,8 +93,11 @@ export function captureBackup(group: Source, takenAt: string, opened: Opened): v
       if (part === undefined) group.lastBackupAt = clock.unixSeconds?.() ?? null;
       done(null, part ?? null);
     };
-    // Encoding a chunk takes milliseconds, so each gets a turn of its own.
-    opened(null, { next: (done) => clock.setImmediate(() => next(done)), close: () => void chunks.return?.() });
+    // Encoding a chunk takes milliseconds, so it waits for a later turn.
+    opened(null, {
+      next: (done) => group.hostProcess.background.setImmediate(() => next(done)),
+      close: () => void chunks.return?.(),
+    });
   };
   submitRead(group, "linearizable", undefined, capture);
 }
@@ -104,7 +107,7 @@ function* fileOf(
   metadata: SnapshotMetadata,
   chunks: Iterator<SnapshotChunk>,
 ): Generator<Uint8Array, undefined> {
-  const [writer, body] = [new BackupWriter(), new BodyWriter(true)];
+  const [writer, body] = [new BackupWriter(true), new BodyWriter(true)];
   yield writer.head(head);
   yield writer.snapshot(body.metadata(metadata));
   for (let next = chunks.next(); next.done !== true; next = chunks.next()) {

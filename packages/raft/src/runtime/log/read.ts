@@ -80,6 +80,11 @@ export function* readParts(
   }
 }
 
+/** The `spaces` for `readParts`. A file that takes one read needs none. */
+export function readSpaces(length: number, partBytes: number): readonly Uint8Array[] {
+  return length > partBytes ? [new Uint8Array(partBytes), new Uint8Array(partBytes)] : [];
+}
+
 type Finished<T> = (error: Error | null, result: T | null) => void;
 
 /** Starts a task now. Returns an operation that waits for its result. */

@@ -3,11 +3,10 @@ import { decoding } from "../../core/bytes.js";
 import { Refusal } from "../api/refusal.js";
 import { type BackupContent, BackupReader, type BackupSummary } from "../group/snapshots/backup-file.js";
 import { createTemporary, publish } from "../log/new-file.js";
-import { ifThere, readExactly, sizeOf, withFile } from "../log/read.js";
+import { ifThere, readExactly, readParts, readSpaces, sizeOf, withFile } from "../log/read.js";
 import type { Disk } from "../ports.js";
 import { perform, type Task } from "../task.js";
 
-/** A host verifies several files at once, and their reads can all complete in one turn. */
 const READ_BYTES = 256 * 1024;
 
 /** Passes the bytes of a backup to `put`, in order. */
@@ -49,8 +48,12 @@ export function* readBackup(disk: Disk, path: string, content: BackupContent = {
     if (read.ok) return read.value;
     throw new Refusal(`${disk.location}/${path} ${read.reason}: it is not an intact backup, and nothing was changed`);
   };
-  yield* forEachChunk(disk, path, function* (bytes) {
+  const push = function* (bytes: Uint8Array): Task<void> {
     checked(() => reader.push(bytes));
+  };
+  yield* withFile(disk, path, function* (file) {
+    const size = yield* sizeOf(file);
+    yield* readParts(file, 0, size, READ_BYTES, push, readSpaces(size, READ_BYTES));
   });
   return checked(() => reader.finish());
 }

@@ -5,7 +5,9 @@ import { submitProposal, submitRead } from "../../../src/runtime/group/requests.
 import { Passes } from "../../../src/runtime/group/shared/passes.js";
 import { SLICE_MICROS, TimeSlices } from "../../../src/runtime/group/shared/time-slices.js";
 import type { Clock } from "../../../src/runtime/ports.js";
+import { readingInBackground } from "../../../src/runtime/process/background.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { BytesDisk } from "../log/bytes-disk.js";
 import { Fleet } from "./fleet.js";
 import { commandOf } from "./virtual-hosts.js";
 
@@ -158,4 +160,23 @@ test("occasional commands do not postpone the retry of a read", () => {
     fleet.write(leader, "g0", command);
   }
   expect(settle).toHaveBeenCalledWith(null, expect.anything());
+});
+
+test("large reads that complete together are processed one slice per turn, and small ones at once", () => {
+  const { state, clock } = setUp();
+  const disk = readingInBackground(new BytesDisk(), new Passes(clock, HEARTBEAT_MICROS));
+  disk.open("file", "create", (_error, file) => file?.write(0, new Uint8Array(2 ** 19), () => undefined));
+  let processed = 0;
+  const process = (): void => {
+    processed += 1;
+    state.now += SLICE_MICROS / 2;
+  };
+  for (const length of [100, ...Array<number>(5).fill(2 ** 19)])
+    disk.open("file", "read", (_error, file) => file?.read(0, length, process));
+  const counts = [processed];
+  for (let turn = state.immediates.shift(); turn !== undefined; turn = state.immediates.shift()) {
+    turn();
+    counts.push(processed);
+  }
+  expect(counts).toEqual([1, 3, 5, 6]);
 });

@@ -9,7 +9,7 @@
  */
 
 import { ByteReader, ByteWriter, DecodeError } from "../../../core/bytes.js";
-import { type Entry, type LogPosition, NO_POSITION, type Term } from "../../../core/types.js";
+import { EMPTY_BYTES, type Entry, type LogPosition, NO_POSITION, type Term } from "../../../core/types.js";
 import { crc32c } from "../../crc32c.js";
 import { ENTRY_TYPES } from "../../log/record.js";
 import type { Task } from "../../task.js";
@@ -64,6 +64,12 @@ export class BackupWriter {
   #checksum = 0;
   #frames = 0;
   #bytes = 0;
+  #space: Uint8Array | null;
+
+  /** With `reusesMemory`, each frame is valid only until the next call, as in `BodyWriter`. */
+  constructor(reusesMemory = false) {
+    this.#space = reusesMemory ? EMPTY_BYTES : null;
+  }
 
   head(head: BackupHead): Uint8Array {
     const writer = new ByteWriter();
@@ -99,14 +105,16 @@ export class BackupWriter {
   }
 
   #frame(type: number, content: Uint8Array): Uint8Array {
-    const writer = new ByteWriter(HEADER_BYTES + content.length);
+    const length = HEADER_BYTES + content.length;
+    if (this.#space !== null && this.#space.length < length) this.#space = new Uint8Array(length);
+    const writer = new ByteWriter(this.#space ?? length);
     writer.u8(type);
     writer.u32(content.length);
     this.#checksum = checksumOf(this.#checksum, type, content);
     writer.u32(this.#checksum);
     writer.raw(content);
     this.#frames += 1;
-    this.#bytes += HEADER_BYTES + content.length;
+    this.#bytes += length;
     return writer.finish();
   }
 }
@@ -145,6 +153,7 @@ export interface SavedState {
 
 /** Callbacks that receive a backup's content as it is read. */
 export interface BackupContent {
+  /** A chunk is valid only during the call. */
   readonly snapshot?: (chunk: Uint8Array) => void;
   readonly entry?: (entry: Entry) => void;
 }
@@ -161,6 +170,7 @@ export class BackupReader {
   #entries = 0;
   #checksum = 0;
   #bytes = 0;
+  #space: Uint8Array = EMPTY_BYTES;
 
   constructor(content: BackupContent = {}) {
     this.#content = content;
@@ -170,9 +180,11 @@ export class BackupReader {
     return this.#head;
   }
 
+  /** The caller may reuse the input. */
   push(input: Uint8Array): void {
     this.#bytes += input.length;
     this.#parser.push(input);
+    this.#parser.copyRest();
   }
 
   *#read(): Generator<number, void, Uint8Array> {
@@ -182,12 +194,23 @@ export class BackupReader {
       const length = header.u32();
       if (this.#frames === 0 && type !== FrameType.head) throw new DecodeError("does not start with a backup header");
       if (length > MAX_FRAME_BYTES) throw new DecodeError(`has a frame with an invalid length of ${length} bytes`);
-      const content = yield length;
+      const content = type === FrameType.snapshot ? yield* this.#readInPlace(length) : yield length;
       this.#checksum = checksumOf(this.#checksum, type, content);
       if (this.#checksum !== header.u32())
         throw new DecodeError(`is damaged: the ${HEADER_BYTES + length} bytes of frame ${this.#frames} fail their checksum`);
       this.#take(type, content);
     }
+  }
+
+  /** A buffer for each frame would cause full garbage collections, whose cost grows with the state. */
+  *#readInPlace(length: number): Generator<number, Uint8Array, Uint8Array> {
+    if (this.#space.length < length) this.#space = new Uint8Array(length);
+    for (let at = 0; at < length;) {
+      const some = yield at - length;
+      this.#space.set(some, at);
+      at += some.length;
+    }
+    return this.#space.subarray(0, length);
   }
 
   /** To be called after the last chunk. */

@@ -14,7 +14,7 @@ import type { SnapshotStore } from "./snapshot-store.js";
 export interface SnapshotParts {
   readonly group: Pick<
     GroupContext<StateMachine>,
-    "clock" | "fail" | "handleEvent" | "hostProcess" | "newMachine" | "options" | "publish" | "timers" | "warning"
+    "clock" | "fail" | "handleEvent" | "hostProcess" | "newMachine" | "number" | "options" | "publish" | "timers" | "warning"
   >;
   readonly proposals: Pick<Proposals, "skippedTo">;
   readonly raft: Raft;

@@ -17,7 +17,7 @@ import type { LogPosition } from "../../../core/types.js";
 import { hexadecimal } from "../../cluster-id.js";
 import { hash128 } from "../../hash128.js";
 import { decodeOwnerBlock, encodeOwnerBlock, foreignOwner, type Owner } from "../../log/owner-block.js";
-import { readExactly, readParts, sizeOf, withFile } from "../../log/read.js";
+import { readExactly, readParts, readSpaces, sizeOf, withFile } from "../../log/read.js";
 import { BLOCK_BYTES } from "../../log/record.js";
 import type { Disk } from "../../ports.js";
 import { asError, perform, type Task } from "../../task.js";
@@ -90,9 +90,9 @@ export interface BodyScan {
   readonly begin?: (length: number) => readonly Uint8Array[];
 }
 
-/** The buffers for `BodyScan.begin`. A body that takes one read needs none. */
-export function readSpaces(length: number): readonly Uint8Array[] {
-  return length > READ_BYTES ? [new Uint8Array(READ_BYTES), new Uint8Array(READ_BYTES)] : [];
+/** The buffers for `BodyScan.begin`. */
+export function bodySpaces(length: number): readonly Uint8Array[] {
+  return readSpaces(length, READ_BYTES);
 }
 
 /** Streams the body of a snapshot in chunks. The message of a DecodeError is phrased to follow the file's name. */
@@ -178,7 +178,7 @@ export class Verification {
 
   #begin(length: number): readonly Uint8Array[] {
     if (length >= ONE_PASS_BYTES && this.#restore?.begin() === true) this.#body = new BodyReader();
-    return readSpaces(length);
+    return bodySpaces(length);
   }
 
   /** Throws a DecodeError unless the body is complete and matches its name. Records its hashes in `stored`. */

@@ -21,7 +21,8 @@
  *    these *early* snapshots are an exception to rule 2.
  * 10. A shard's snapshot is mostly a copy of its pages, which costs far less than replaying commands, and a restart replays all shards.
  *    It is therefore also due after a number of commands that is proportional to the shard's size. It waits for no turn, because
- *    every page that changes meanwhile is kept twice.
+ *    every page that changes meanwhile is kept twice. For the same reason, each shard has an interval of its own, or all of them
+ *    would be due together under an even load, and slow each other down.
  *
  * The limits of rule 1 are `snapshotLogEntries`, `snapshotLogBytes` and `maxSnapshotLogBytes`. A state is large from 16 MiB for
  * rules 1 and 8, and from 8 MiB for rules 6 and 7. Outside a host, rule 6 applies from 1 MiB. Rules 6 and 7 do not apply if
@@ -36,10 +37,13 @@ const MEBIBYTE = 1024 * 1024;
 const LARGE_BYTES = 16 * MEBIBYTE;
 /** With a large state, the log may grow to this multiple of `snapshotLogEntries`. This bounds the replay at startup. */
 const LARGE_ENTRIES_FACTOR = 10;
-/** Rule 10 writes at most this many bytes of snapshots for each command. */
+/** Rule 10 writes about this many bytes of snapshots for each command. */
 const SHARD_BYTES_PER_COMMAND = 512;
 /** Spreads the fixed cost of a small shard's snapshot. */
 const MIN_SHARD_COMMANDS = 10_000;
+/** A shard's own interval is shorter by up to this fraction. */
+const SHARD_SPREAD = 1 / 4;
+const GOLDEN_RATIO = 1.618034;
 /** During a migration, the log may grow to this multiple of its usual size, which leaves space for a whole new state. */
 const MIGRATION_FACTOR = 4;
 /** If the log outgrows the snapshot's progress by this much, several chunks are written together, up to this many bytes. */
@@ -87,6 +91,8 @@ export interface Observation {
   readonly isOnHost: boolean;
   /** Whether rule 10 applies. It does not if the options ask for a long log. */
   readonly isShard: boolean;
+  /** The number of the group, which is the same on every member. */
+  readonly group: number;
   readonly logStart: Index;
   readonly applied: Index;
   /** 0 if there is none, as for every on-disk state machine. */
@@ -213,13 +219,19 @@ export function mayWait(limits: Limits, seen: Observation, share: number): boole
 }
 
 function isDue(limits: Limits, seen: Observation, entries = seen.entries, bytes = seen.bytes): boolean {
-  if (seen.isShard && entries >= Math.max(MIN_SHARD_COMMANDS, seen.snapshotBytes / SHARD_BYTES_PER_COMMAND)) return true;
+  if (seen.isShard && entries >= shardInterval(seen)) return true;
   if (entries < limits.snapshotLogEntries && bytes < maxLogGrowth(limits)) return false;
   const stateBytes = seen.isOnDisk ? 0 : seen.snapshotBytes;
   if (seen.isMigrating && stateBytes + bytes >= LARGE_BYTES)
     return bytes >= Math.min(MIGRATION_FACTOR * Math.max(stateBytes, limits.snapshotLogBytes), limits.maxSnapshotLogBytes);
   if (bytes >= Math.min(stateBytes, limits.maxSnapshotLogBytes)) return true;
   return entries >= limits.snapshotLogEntries * (stateBytes >= LARGE_BYTES ? LARGE_ENTRIES_FACTOR : 1);
+}
+
+/** In commands. Multiples of the golden ratio spread consecutive numbers evenly, however many there are. */
+function shardInterval({ group, snapshotBytes }: Observation): number {
+  const longest = Math.max(MIN_SHARD_COMMANDS, snapshotBytes / SHARD_BYTES_PER_COMMAND);
+  return longest * (1 - SHARD_SPREAD * ((group * GOLDEN_RATIO) % 1));
 }
 
 function isDueForBarrier(limits: Limits, { barrier, snapshotIndex, applied, sinceFailure }: Observation): boolean {

@@ -19,6 +19,7 @@ import type { SnapshotChunk, SnapshotPart } from "../machine/machine-runner.js";
 import { BodyReader, BodyWriter } from "./snapshot-body.js";
 import { SnapshotDraft } from "./snapshot-draft.js";
 import {
+  bodySpaces,
   CHUNK_BYTES,
   copyNameOf,
   type EarlyRestore,
@@ -31,7 +32,6 @@ import {
   positionOf,
   type Rest,
   readBody,
-  readSpaces,
   SNAPSHOT_FOLDER,
   type Stored,
   Verification,
@@ -459,7 +459,7 @@ export class SnapshotStore {
             });
           }
         };
-        yield* readBody(disk, path, checkOwner, each, { begin: readSpaces });
+        yield* readBody(disk, path, checkOwner, each, { begin: bodySpaces });
         body.finish();
       },
       (error) => {

@@ -88,6 +88,7 @@ export class SnapshotWork implements Snapshotter {
       isOnDisk,
       isOnHost: group.hostProcess.passes !== null,
       isShard: group.hostProcess.logBudgets !== null && executorOf(runner.machine)?.shard !== undefined,
+      group: group.number,
       logStart: raft.logStart.index,
       applied: raft.lastApplied,
       barrier: isOnDisk ? 0 : (runner.machine.logBarrier ?? 0),
@@ -320,7 +321,7 @@ export class SnapshotWork implements Snapshotter {
   }
 
   readonly inTurn = (body: () => void): void => {
-    this.parts.group.clock.setImmediate(() => this.isStopped || this.orFail(body));
+    this.parts.group.hostProcess.background.setImmediate(() => this.isStopped || this.orFail(body));
   };
 
   /** Runs the work that was postponed while the state machine was busy. */

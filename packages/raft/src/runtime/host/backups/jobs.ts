@@ -56,6 +56,8 @@ function* sendBackup<Machine extends StateMachine>(
 }
 
 function* send(source: BackupSource, job: JobContext): Task<Uint8Array> {
+  // The caller has a copy of each chunk by the time that it asks for the next, so all but the first share this buffer.
+  let space: Uint8Array | undefined;
   try {
     for (let chunk = new ByteWriter(); ;) {
       const bytes = yield* call<Uint8Array | null>((done) => source.next(done));
@@ -63,7 +65,8 @@ function* send(source: BackupSource, job: JobContext): Task<Uint8Array> {
       chunk.raw(bytes);
       if (chunk.length < CHUNK_BYTES) continue;
       yield* job.reply(chunk.finish());
-      chunk = new ByteWriter();
+      space ??= new Uint8Array(2 * CHUNK_BYTES);
+      chunk = new ByteWriter(space);
     }
   } finally {
     source.close();
