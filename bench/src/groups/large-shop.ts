@@ -2,13 +2,15 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { until } from "@quorate/test-support";
+import { RAFT_BUNDLE, until } from "@quorate/test-support";
+import { buildPackages } from "../built-programs.js";
 import { count } from "../markdown.js";
 import { HOSTS, type Member, withCluster } from "./hosts.js";
 import { CALLERS_PER_HOST, fill, inShares, onAll, SHOP, type Shop, sum, updateRate } from "./shop.js";
 
 const NAMES = [...HOSTS, "d"] as const;
-const WATCHED = { ...SHOP, watchesTurns: true };
+/** A restart includes loading the code, so the hosts run the bundle that users install. */
+const WATCHED = { ...SHOP, watchesTurns: true, library: RAFT_BUNDLE };
 const WITHIN_MS = 3_600_000;
 const MAX_REMINDERS = 1_000_000;
 const CREATORS_PER_HOST = 1000;
@@ -132,6 +134,7 @@ async function columnOf(directory: string, carts: number, perSecond: number): Pr
 }
 
 export async function largeShopTable(directory: string, sizes: readonly number[], perSecond: number): Promise<string[]> {
+  buildPackages();
   const columns: Column[] = [];
   for (const carts of sizes) columns.push(await columnOf(directory, carts, perSecond));
   const titles = new Set(columns.flatMap(({ cells }) => [...cells.keys()]));
