@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs Docker and a three-node Kubernetes in unprivileged namespaces that have no uplink. See docs/internals/test-suites.md.
+# Runs Docker and a three-node Kubernetes in unprivileged namespaces that have no uplink. See docs/internals/testing.md.
 # After the downloads, it cannot change the host's sysctls or firewall. To work by hand, in this folder:
 #
 #   export LAB_DIR=/var/cache/quorate-lab   # every user must be able to search its parents

@@ -1,4 +1,4 @@
-// Operates examples/deploy on real Docker and Kubernetes: `npm run suite -- containers`. See docs/internals/test-suites.md.
+// Operates examples/deploy on real Docker and Kubernetes: `npm run suite -- containers`. See docs/internals/testing.md.
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";

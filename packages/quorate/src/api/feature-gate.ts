@@ -1,6 +1,6 @@
 /**
  * Announces this member's feature version, and holds back a feature until every member supports it. See
- * docs/internals/feature-versions.md.
+ * ../store/cluster/feature-version.ts.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";

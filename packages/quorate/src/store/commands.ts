@@ -4,7 +4,7 @@
  * on its way into the log.
  *
  * Numbers are never reused. A member that does not know a command returns an error and changes nothing, so its state would
- * diverge. Every new command must therefore be gated by a feature version (docs/internals/feature-versions.md). Each
+ * diverge. Every new command must therefore be gated by a feature version (docs/internals/disk-format.md). Each
  * command has a row in command-table.ts.
  */
 

@@ -41,7 +41,7 @@ export interface Entry {
   checksum?: number | null | undefined;
 }
 
-/** An entry whose content is lost, but whose index and term are known. See docs/internals/corruption-repair.md. */
+/** An entry whose content is lost, but whose index and term are known. See docs/internals/disk-faults.md. */
 export interface LostEntry {
   readonly index: Index;
   readonly term: Term;

@@ -1,5 +1,5 @@
 /**
- * A node that has lost acknowledged entries (docs/internals/corruption-repair.md) grants no votes until its log is repaired, and
+ * A node that has lost acknowledged entries (docs/internals/disk-faults.md) grants no votes until its log is repaired, and
  * discards no entry that could be committed. Golden scripts cover the scenarios with several nodes.
  */
 import { describe, expect, test } from "vitest";

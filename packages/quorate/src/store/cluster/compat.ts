@@ -3,7 +3,9 @@
  *
  * The first release has one place for such state: its table of member attributes, which it fills from `attributes` commands and
  * copies into snapshots without interpreting it. Every other record is therefore encoded as the attributes of a pseudo-member.
- * An older build keeps these records and passes them on, so they survive a rollback and a snapshot from an older leader.
+ * An older build keeps these records and passes them on, so they survive a rollback and a snapshot from an older leader. Applying
+ * a command never depends on them, so they need no feature version. The table holds 256 records and evicts the least recently
+ * written one, so do not use it for state that must never be lost.
  *
  *     record             member id                     client URLs
  *     alarm              the member's id ^ its mask    alarm:<type>:<member id in hex>; none once it is cleared

@@ -1,7 +1,18 @@
 /**
  * The feature version says which commands a member must understand to apply the cluster's log. Each member announces the highest
  * version that it supports. The cluster's own version rises only when a feature is first used, so members can be rolled back
- * until then. See docs/internals/feature-versions.md.
+ * until then. Without it, a build that skipped an unknown command would diverge. docs/internals/disk-format.md lists the
+ * versions.
+ *
+ * 1. A member announces at every start, and the announcement holds only for that boot, because the next may run an older build. A
+ *    member without a valid announcement counts as version 1.
+ * 2. When a client first uses a feature, `FeatureGate.require` waits until every member, including learners and members that have
+ *    never started, has announced that version. Otherwise the request fails with `Unavailable`, and names the missing members.
+ * 3. The gate then commits `raiseFeatureVersion`. Before that entry, every member rejects the version's commands as unknown.
+ *    After it, the version never falls, and a build that lacks it stops at that entry, and refuses later snapshots.
+ * 4. So that no build without authentication can replay the log and serve its data, a member that reaches version 4 sets a log
+ *    barrier, and announces that it is *sealed* once its log is compacted. `AuthEnable` waits until every member is. A member
+ *    that has applied any state but has not seen version 4 therefore knows that authentication is disabled.
  *
  * Version 2 has no log entry of its own, because 0.2.0 grants leases without one. A member infers it from having seen a lease.
  * After restoring a snapshot without leases, the member reports version 1. Applying a command never depends on this difference.

@@ -1,5 +1,5 @@
 /**
- * Repairs a log that has lost entries which this server had acknowledged (docs/internals/corruption-repair.md; Alagappan et al.,
+ * Repairs a log that has lost entries which this server had acknowledged (docs/internals/disk-faults.md; Alagappan et al.,
  * "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018). The storage layer has ruled out a torn write, and the term
  * and vote are intact. A log that merely conflicts with the leader's is handled by replication/append-entries.ts instead.
  *
@@ -14,6 +14,30 @@
  *   terms that no earlier leader can write to. Neither that entry nor any later one was, or can be, committed. A server that may
  *   have lost the entry itself never makes this report.
  * - *led*: the durable log matches the current leader's log, up to the leader's last index at the time it was asked.
+ *
+ * The paper gives no proofs for Raft, so the following arguments are our own.
+ *
+ * Why *discarded* is safe. Let T be this server's term at its restart, which bounds the terms of its earlier acknowledgements.
+ * Only reports from terms above T count. Suppose that the lost entry, or a later one, is committed in term u:
+ * - If u <= T, a majority acknowledged the entry in term u, and one of those voters now reports lacking it. Its term is already
+ *   above u, so it cannot acknowledge the entry after its report: it had the entry, and lost it. Either a later leader replaced
+ *   the entry, which contradicts Leader Completeness, or its disk lost it, in which case it would not have made the report.
+ * - If u > T, none of this server's earlier acknowledgements counted toward the commit, so it is an ordinary follower that has
+ *   yet to receive the entry.
+ *
+ * This server does not count itself as lacking the entry, nor a voter that has lost or compacted it (`haveFaulty`). The majority
+ * is that of the configuration before the lost entry. A configuration change may be lost too, but the old voters must commit such
+ * a change first. In a joint configuration, the reports must rule out a majority of both the old and the new voters.
+ *
+ * If enough voters lack the entry, but say so only in terms up to T, this server increments its term once, without voting, after
+ * an election timeout without a leader. A voter with a live leader does not adopt that term, so its report still does not count.
+ *
+ * Why *led* is safe. The leader's log covers everything that this server has ever acknowledged: the entries of earlier terms that
+ * are or will be committed (Leader Completeness), and those of the current term, which the leader appended before it responded.
+ * The request must therefore be from the current term and since the last restart, which is why it carries the boot counter. A
+ * snapshot from the leader counts as a match up to its last index.
+ *
+ * Reads stay safe throughout, because a heartbeat response asserts only that its sender has not voted in a later term.
  */
 
 import { becomeFollower, markHardStateDirty, resetElectionTimer } from "../election/role.js";

@@ -3,6 +3,11 @@
  *
  * Each change has the *tick* of its entry, and counts only until that entry is applied. A path leads to the same value whether it is
  * read from a change or from the applied state, so applying an entry invalidates nothing, although it replaces containers.
+ *
+ * - Setting a key drops the changes below it. The tree also records when a key was deleted or appended, which gives the order of
+ *   keys.
+ * - A shift adds to an array's offset. Any other move lists the elements in their new order, and copies none. An element with
+ *   unapplied changes keeps them, and records its position in the applied array.
  */
 import { invariant } from "../../core/invariants.js";
 import { headOf, rearrange, shiftOf } from "../values/arrays.js";

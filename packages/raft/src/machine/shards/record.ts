@@ -1,6 +1,6 @@
 /**
  * A *packed* object is one record, which has no events. Snapshots and logs store it, so the layout must not change
- * (docs/internals/shards.md). A fixed header has what a scan needs, so that it never decodes a state:
+ * (docs/internals/versioned-machines.md). A fixed header has what a scan needs, so that it never decodes a state:
  *
  * length u16, ID u48 (0 if the object is destroyed), version u16, earliest deadline u48, time of the oldest key u48, number of timers u16,
  * offset of the keys u16, length of the name u8. Then the name, the next timer and event IDs u32, the timers, the state and the keys.

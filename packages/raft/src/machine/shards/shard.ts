@@ -1,6 +1,7 @@
 /**
- * The replicated state machine of a shard, which holds the objects of one kind whose names hash to it (docs/internals/shards.md). They
- * share a log, a stamp and a key clock. Each has its own version, state, timers, events and keys.
+ * The replicated state machine of a shard, which holds the objects of one kind whose names hash to it
+ * (docs/internals/versioned-machines.md). They share a log, a stamp and a key clock. Each has its own version, state, timers,
+ * events and keys.
  */
 import { ByteReader, ByteWriter, DecodeError } from "../../core/bytes.js";
 import {

@@ -8,6 +8,11 @@
  *    function lies between them, migration.ts checks its result instead.
  *
  * Rules 2 and 3 need a record of the state's version. Without one, a new key cannot be told from a key that a command has deleted.
+ *
+ * A member that replays an old state may lack a step that its group no longer needs, so it only counts as ahead until it has
+ * caught up. A sole voter fails to open instead, and waits for its replay only if the versions and paths in its log suggest that
+ * it will be unfit. A host with an unfit replica creates no group of that kind, and logs neither an initial state nor key paths
+ * for one, unless its code fits the record of another group of that kind.
  */
 import { decoding } from "../../core/bytes.js";
 import type { PathRecord } from "../../runtime/api/executor.js";

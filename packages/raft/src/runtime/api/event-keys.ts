@@ -1,6 +1,8 @@
 /**
  * The idempotency key of an event names the group that has emitted it, so that a recipient can ask whether the event is still pending.
- * Its form is fixed, which lets a recipient find it between a program's own prefix and suffix. Logs store it, so it must not change.
+ * Its form is fixed, which lets a recipient find it between a program's own prefix and suffix. Logs store it, so it must not
+ * change: `q`, the CRC-32C of the group's name in 8 hexadecimal digits, `-`, and 20 digits of a leader's random nonce and
+ * counter.
  */
 import { encodeUtf8Lossy } from "../../core/utf8.js";
 import { crc32c } from "../crc32c.js";

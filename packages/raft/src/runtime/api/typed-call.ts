@@ -1,6 +1,7 @@
 /**
  * A command that a definition's `client` or `at` has called. These calls reveal no log index, so their commands can share an entry, and on
- * the leader they need not be encoded.
+ * the leader they need not be encoded: the proposal holds a checked copy of the arguments, and a small result enters the log only
+ * if a session must store it. A wrapped node, a key and a custom codec always use bytes, as does a session before entry format 3.
  */
 
 import type { Clock } from "../ports.js";

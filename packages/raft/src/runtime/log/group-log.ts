@@ -19,7 +19,7 @@ export interface RecoveredGroup {
   readonly recovering?: RecoveringLog;
 }
 
-/** What is known of the part of a log that was lost (docs/internals/corruption-repair.md). */
+/** What is known of the part of a log that was lost (docs/internals/disk-faults.md). */
 export interface RecoveringLog {
   /** The lost and intact entries after `entries`, starting with a lost one. Null if they are unknown. */
   readonly remaining: readonly LogItem[] | null;

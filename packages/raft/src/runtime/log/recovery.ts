@@ -1,7 +1,7 @@
 /**
  * Replays the segments at startup, in order, into each group's log.
  *
- * After corruption, whatever is readable is recovered (docs/internals/corruption-repair.md). Usually only the content of some
+ * After corruption, whatever is readable is recovered (docs/internals/disk-faults.md). Usually only the content of some
  * entries is lost, and their indexes and terms are known (salvage.ts). Replay then continues with `lost` placeholders. If the
  * identifiers are lost too, the groups' logs are *broken*. No entries are recovered, and replay continues at the next readable
  * position only to find the hard state.

@@ -207,7 +207,7 @@ function* scanGroup(disk: Disk, owner: Owner | null, group: number, log: FoundLo
       `the log starts after index ${start.index}, but ${before}: earlier entries are missing${isExplained ? "" : unless}`,
     );
   }
-  // A recovering log has valid checksums, but may lack acknowledged entries (docs/internals/corruption-repair.md).
+  // A recovering log has valid checksums, but may lack acknowledged entries (docs/internals/disk-faults.md).
   const isRecovering = hardState.recovering === true;
   const lost = entries.filter(({ index, type }) => type === null && index > reached);
   if (isRecovering)

@@ -113,19 +113,28 @@ export const GROUP_NOTES = {
   }),
   /** Tells a connected peer that the committed configuration at this index excludes it. */
   notAMember: note(66, { configurationIndex: u64 }),
+  /** Gives the leader a CRC-32C of 256 applied entries (1 to 256, and so on), over each one's term u64, type u8 and data. */
   appliedBlock: note(68, { block: struct<AppliedBlock>({ through: u64, checksum: u32 }) }),
   /** The sender's process does not host this group, or no longer does. */
   noSuchGroup: note(70, {}),
-  /** Announces that a member's address differs from the one in the log. */
+  /** Announces that a member's address differs from the one in the log. The member sends it first, and its peers relay it. */
   moved: note(71, { moved: struct<Moved>({ id: text(MAX_MEMBER_ID_BYTES), address }) }),
-  /** The version of the sender's `defineMachine` definition. */
+  /**
+   * The version of the sender's `defineMachine` definition. Sent to the leader in each term, and at most once per election
+   * timeout.
+   */
   codeVersion: note(72, { code: struct<CodeVersion>({ version: u32, allowed: u32 }) }),
+  /** Gives the leader checksums whose two lowest bits name their source: 1 the result, 2 the state machine. 0 is not compared. */
   results: note(73, { run: struct<ResultRun>({ first: u64, checksums: u32List(MAX_RUN_CHECKSUMS) }) }),
+  /**
+   * The commands whose results differ. The leader sends it when it is elected, on a new connection, and when the list changes.
+   */
   mismatches: note(74, { term: u64, mismatches: listOf(mismatch, MAX_MISMATCHES, "mismatches") }),
   /** The microseconds that a versioned leader takes to run a command (group/admission/cost.ts). */
   runCost: note(77, { mean: u64, proven: u64 }),
   /** The sender's replica is about to stop or has unfit code, and must not be given the leadership. */
   replicaClosing: note(84, {}),
+  /** The leader sends it to every member, and again in response to `codeVersion`. */
   migrationFailed: note(85, { failure: struct<MigrationFailure>({ version: u32, message: text(4 * MAX_FAILURE_CHARACTERS) }) }),
   /** Precedes a forwarded membership change that has `force` (group/membership/sole-initial-member.ts). */
   forceChange: note(87, { requestId: u64 }),
@@ -142,6 +151,7 @@ export const PROCESS_NOTES = {
   founding: note(65, { notice: struct<FoundingNotice>({ founded: flag, records: founders }) }),
   /** The sender's address. It is sent first on a connection, so that a process that does not list the sender can respond. */
   address: note(67, { address }),
+  /** A liveness message without timestamps, which also tests a silent connection. */
   alive: note(69, {}),
   /**
    * A liveness message that also shows how far its sender lags behind. Each time is only compared with the clock that it came

@@ -1,7 +1,7 @@
 /**
  * A cluster of two voters in which one loses log entries. No leader can be elected without the damaged voter, which does not vote
  * until it is repaired. The other voter supplies the entry or confirms that it was never committed. Otherwise an operator must
- * intervene (docs/internals/corruption-repair.md).
+ * intervene (docs/internals/disk-faults.md).
  */
 import { expect, test } from "vitest";
 import { recoverDirectory } from "../../../src/runtime/offline/recover.js";

@@ -473,7 +473,7 @@ export class RandomHosts {
 }
 
 /**
- * One of two voters has lost an unknown entry. It cannot vote, so no leader can be elected (docs/internals/corruption-repair.md).
+ * One of two voters has lost an unknown entry. It cannot vote, so no leader can be elected (docs/internals/disk-faults.md).
  */
 function isBeyondRepair(nodes: readonly NodeHost<Ledger>[]): boolean {
   const cores = nodes.flatMap(({ running }) => running?.raft ?? []);

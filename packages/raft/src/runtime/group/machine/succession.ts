@@ -5,7 +5,13 @@
  *
  * A leader that is ahead prefers a voter with the old code to the migration. Commands therefore run on the old code until the last old
  * voter stops, and a rollback remains possible for that long. Leadership only ever moves to a voter that allows a lower version, so it
- * cannot go back and forth.
+ * cannot go back and forth. Between batches, such a leader:
+ *
+ * - Transfers to a voter that is neither ahead, outdated, closing nor recovering. A transfer that times out while the voter is
+ *   catching up does not count as failed.
+ * - Waits, during its first election timeout, for a voter that has not announced its version.
+ * - Migrates if there is no such voter or two transfers have failed, provided that a quorum of voters is ahead.
+ * - After a failed migration, refuses commands, tells the members the error, and transfers as soon as an old voter appears.
  *
  * Logging the initial state of a new group is decided like a migration, so that a canary creates nothing that its peers cannot serve:
  *
