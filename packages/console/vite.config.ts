@@ -13,7 +13,15 @@ export default defineConfig(({ mode }) => {
     base: "./",
     resolve: { conditions: ["quorate-source", ...defaultClientConditions] },
     oxc: { jsx: { runtime: "automatic", importSource: "preact" } },
-    worker: { format: "es" },
+    worker: {
+      format: "es",
+      rolldownOptions: {
+        // No code reads a property only for its side effect. Assuming otherwise keeps unused tables that contain a spread.
+        treeshake: { propertyReadSideEffects: false },
+        // Annotations such as @__PURE__ only help a bundler, and nothing bundles the worker again.
+        output: { comments: { annotation: false } },
+      },
+    },
     build: {
       outDir: here(`../quorate/dist/web/${page}`),
       emptyOutDir: true,
