@@ -17,6 +17,8 @@ const URL_DELAY_MS = 400;
 
 export const frame = signal<Frame | null>(null);
 export const history = signal<History | null>(null);
+/** Increases whenever another run or file is loaded. */
+export const runNumber = signal(0);
 export const horizon = signal(0);
 export const isPlaying = signal(false);
 export const speed = signal(1);
@@ -68,7 +70,10 @@ function onResponse(command: Command, response: Response): void {
     horizon.value = response.horizon;
     end = response.end;
     if (response.history !== null) history.value = response.history;
-    if (command.type === "load" || command.type === "open") selectedMessage.value = null;
+    if (command.type === "load" || command.type === "open") {
+      selectedMessage.value = null;
+      runNumber.value += 1;
+    }
     if (command.type === "load" && playsWhenLoaded) play();
     if (response.frame.violation !== null) pause();
     if (urlTimer === null) urlTimer = setTimeout(updateUrl, URL_DELAY_MS);
@@ -88,9 +93,12 @@ export function currentUrl(): string {
   return `${location.href.split("#")[0]}${fragment}`;
 }
 
+/** A URL cannot describe a trace, so the history entry records the name of its file. */
 function updateUrl(): void {
   urlTimer = null;
-  if (problem.value?.isInUrl !== true && !isBusy.value) window.history.replaceState(null, "", currentUrl());
+  const origin = history.value?.origin;
+  const fileName = origin?.kind === "trace" ? origin.name : null;
+  if (problem.value?.isInUrl !== true && !isBusy.value) window.history.replaceState(fileName, "", currentUrl());
 }
 
 export function dismissProblem(): void {
@@ -109,8 +117,14 @@ export function load(next: Link, plays = false): void {
 /** Loads the run that the URL describes. A shared link opens paused, and a plain visit starts playing. */
 export function loadFromUrl(url = location.href): void {
   const { hash } = new URL(url);
+  const fileName: unknown = window.history.state;
   try {
     load(parseLink(hash), hash === "");
+    if (hash === "" && typeof fileName === "string")
+      problem.value = {
+        title: `${fileName} is no longer open`,
+        text: "The page does not keep files, so open it again to continue. A new cluster is shown instead.",
+      };
   } catch (error) {
     if (!(error instanceof InputError)) throw error;
     load(DEFAULT_LINK);

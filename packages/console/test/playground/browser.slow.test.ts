@@ -153,6 +153,26 @@ describe.skipIf(browserMissing)(`the playground in ${BROWSER}`, () => {
     expect(await page.getByText("plan.json").locator("..").textContent()).toContain(`event hash ${hash.toString(16)})`);
   });
 
+  test("a reload says that it has closed a file", async () => {
+    const page = await open("#t=0");
+    await upload(page, "plan.json", JSON.stringify(drawPlan(7)));
+    await page.waitForURL(({ hash }) => hash === "");
+    await page.reload();
+    expect(await page.getByRole("alert").textContent()).toContain("plan.json is no longer open");
+  });
+
+  test("a removed node cannot be removed again, and a new run starts at the end of its logs", async () => {
+    const writes = "_900000.write.a".repeat(30);
+    const page = await open(`#t=1200000&do=400000.crash.e_450000.remove.e${writes}`);
+    const isDisabled = (name: string) => page.getByRole("button", { name, exact: true }).getAttribute("aria-disabled");
+    await press(page, "Select e");
+    expect(await isDisabled("Remove")).toBe("true");
+    await press(page, "Earlier entries");
+    expect(await isDisabled("Later entries")).toBeNull();
+    await page.goto(`${server.url}#t=1200000&do=0.timeout.a${writes}`);
+    await expect.poll(() => isDisabled("Later entries")).toBe("true");
+  });
+
   test("an invalid link or file gets an error, in which markup stays text", async () => {
     const page = await open("#seed=<img src=x>");
     expect(await page.getByRole("alert").textContent()).toContain('The seed is "<img src=x>"');

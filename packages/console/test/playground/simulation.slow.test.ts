@@ -15,6 +15,8 @@ import { SCENARIO_IDS } from "../../src/playground/model/scenarios.js";
 const SOURCES = new URL(`../../../../${SOURCE_ROOT}`, import.meta.url);
 const plain = (text: string): string => text.replaceAll(/[‹›]/g, "");
 const titles = (player: SimulationPlayer): string[] => player.events.map(({ title }) => plain(title));
+const whyOf = (player: SimulationPlayer, title: string): string =>
+  plain(player.events.find((event) => plain(event.title) === title)?.why ?? "");
 const nodeOf = (player: SimulationPlayer, name: string) => player.frame().nodes.find((node) => node.name === name);
 
 function linkOf(player: SimulationPlayer): Link {
@@ -66,11 +68,20 @@ describe("scenarios", () => {
     expect(plain(denial?.why ?? "")).toBe("d's log ends at index 12 in term 7, and g's ends at index 10 in term 6.");
   });
 
+  test("the commit of a joint entry is explained with both majorities", () => {
+    const player = new SimulationPlayer(scenarioLink("joint-consensus"));
+    player.seek(player.horizon);
+    expect(whyOf(player, "a committed up to index 6")).toBe(
+      "A majority of the old voters (a and c) and a majority of the new voters (a, d and e) stored entry 6, which is from the current term, 1.",
+    );
+  });
+
   test("an action ends the script", () => {
     const player = new SimulationPlayer(scenarioLink("pre-vote"));
     player.act({ kind: "write", target: "b" });
     player.seek(player.now + 500_000);
-    expect(player.outline().chapters).toHaveLength(1);
+    const chapterCount = new SimulationPlayer(scenarioLink("pre-vote")).outline().chapters.length;
+    expect(player.outline()).toMatchObject({ chapters: { length: 1 }, chapterCount });
     expect(player.frame().partition).toEqual([]);
     expect(titles(player)).toContain("b acknowledged x = 1");
   });
@@ -87,6 +98,7 @@ describe("actions", () => {
     [["remove e", "heal"], "e left the cluster"],
     [["crash e", "write a", "snapshot a", "restart e"], "e installed a snapshot at index 2"],
     [["crash b", "write b"], "The request was not delivered"],
+    [["snapshot a", "snapshot a"], "a already has a snapshot at index 1"],
   ])("%j leads to: %s", (actions, title) => {
     expect(titles(after(...actions))).toContain(title);
   });
@@ -118,6 +130,33 @@ describe("actions", () => {
   test("a write that the leader has appended before it loses its majority may still take effect", () => {
     const player = new SimulationPlayer(parseLink("#t=1500000&do=0.timeout.a_300000.partition.ab_300000.write.a"));
     expect(player.events.findLast(({ tone }) => tone === "bad")?.why).toMatch(/^There is no majority.*may still take effect/);
+  });
+
+  test.each([
+    ["400000.remove.a", "a committed up to index 3", /^A majority \([b-e, and]+\) stored entry 3/],
+    ["300000.write.a_320000.crash.a", "The outcome of the write x = 1 is unknown", /^a stopped .* may still take effect\.$/],
+    ["300000.read.b_310000.powerOff.b", "The read failed", /^b stopped before it responded\.$/],
+    ["300000.partition.b_300000.read.b_1299000.heal", "The read failed", /^The request timed out\.$/],
+  ])("after %s, the list has: %s", (actions, title, why) => {
+    expect(whyOf(new SimulationPlayer(parseLink(`#t=1500000&do=${actions}`)), title)).toMatch(why);
+  });
+
+  test.each([
+    ["300000.crash.a", true],
+    ["300000.powerOff.a", false],
+    ["300000.partition.a_300000.crash.a", false],
+    ["300000.powerOff.a_300000.restart.a_320000.crash.a", true],
+  ])("after %s, a refused connection shortens the election: %s", (actions, isRefused) => {
+    const player = new SimulationPlayer(parseLink(`#t=1000000&do=${actions}`));
+    expect(player.events.some(({ why }) => why.includes("refused a connection"))).toBe(isRefused);
+    expect(titles(player)).toContainEqual(expect.stringMatching(/^[b-e] became leader/));
+  });
+
+  test("a node that is removed while it is down is shown as removed, unlike one that is being added", () => {
+    const player = after("crash e", "remove e", "partition f", "add f");
+    expect(player.frame().nodes.filter(({ isRemoved }) => isRemoved)).toMatchObject([
+      { name: "e", condition: "down", notes: ["removed"] },
+    ]);
   });
 
   test("a node that has applied nothing writes no snapshot", () => {

@@ -23,6 +23,7 @@ try {
   finding = error.complaint;
 }
 const text = printFailedTrace(records, finding, world.culprit);
+const planOf = (name: unknown, builtIn: boolean): string => JSON.stringify({ ...plan, workload: { name, builtIn } }, null, 1);
 const open = (...parts: BlobPart[]): Command => ({ type: "open", file: new File(parts, "run") });
 
 async function playToEnd(command: Command): Promise<Update> {
@@ -34,7 +35,8 @@ async function playToEnd(command: Command): Promise<Update> {
 test.each([
   ["as it was written", text],
   ["with a BOM and CRLF", `\ufeff${text.replaceAll("\n", "\r\n")}`],
-  ["as a plan", JSON.stringify(plan, null, 1)],
+  ["as a plan", planOf("forgetful-registers", true)],
+  ["as a plan that does not name its workload", JSON.stringify(plan, null, 1)],
 ])("a failing run %s plays up to its finding", async (_name, content) => {
   const { frame, history } = await playToEnd(open(content));
   expect(finding).not.toBe("");
@@ -126,6 +128,8 @@ test.each([
   ["too many nodes", printTrace(manyNodes), "17 nodes, and the limit is 16"],
   ["too large", new Uint8Array(MAX_FILE_BYTES + 1), "the limit is 64 MiB"],
   ["an incomplete plan", '{"incidents":[]}', '"seed" must be'],
+  ["a plan of the user's workload", planOf("registers", false), "Open the trace instead"],
+  ["a plan with a damaged workload", planOf(null, true), '"workload.name" must be a string'],
   ["a huge plan", JSON.stringify({ ...plan, nodes: 1e9 }), '"nodes" must be from 1 to 16'],
   ["a plan with invalid options", JSON.stringify({ ...plan, options: { electionTimeoutMs: -1 } }), "cannot be run"],
 ])("a file that is %s is rejected, and the current run is kept", async (_name, content, message) => {

@@ -4,6 +4,7 @@
  */
 import type { Explanation } from "../model/frame.js";
 import type { RuleId } from "../model/rules.js";
+import { majorityText, type Voters } from "./majorities.js";
 import type { NodeEvent, Role } from "./raft.js";
 import { entriesText, mentionsOf, nameOf, sentence } from "./words.js";
 
@@ -15,8 +16,9 @@ export interface LogEnd {
 /** The state of the node that emitted an event. */
 export interface Witness extends LogEnd {
   readonly name: string;
+  /** The role and the configuration at the moment of the event. The same turn may change both again. */
   readonly role: Role;
-  readonly isVoter: boolean;
+  readonly configuration: Voters;
   readonly currentTerm: number;
   readonly votedFor: string | null;
   /** The highest index that the node knows to be committed. */
@@ -48,7 +50,8 @@ function explainElection(event: NodeEvent, node: Witness): Explanation | null {
     case "roleChanged":
       return explainRole(event, node);
     case "termChanged":
-      return node.role === "candidate"
+      // A candidate's new term is explained with its campaign.
+      return node.votedFor !== null && nameOf(node.votedFor) === name
         ? null
         : minor(
             "higherTerm",
@@ -112,8 +115,7 @@ function explainElection(event: NodeEvent, node: Witness): Explanation | null {
 function explainRole({ role, previous, term, reason }: EventOf<"roleChanged">, node: Witness): Explanation {
   const { name } = node;
   const others = node.supportersIn(role === "leader" ? "vote" : "pre-vote", term);
-  // A learner or a removed server may campaign, but its own vote does not count.
-  const support = mentionsOf(node.isVoter ? [name, ...others] : others);
+  const support = majorityText(node.configuration, [name, ...others]);
   if (role === "preCandidate")
     return major(
       "preVote",
@@ -124,14 +126,14 @@ function explainRole({ role, previous, term, reason }: EventOf<"roleChanged">, n
     const title = `‹${name}› became a candidate in term ${term}`;
     return previous === "preCandidate"
       ? {
-          ...major("campaign", title, `A majority (${support}) would vote for ‹${name}›, so it starts a real election.`),
+          ...major("campaign", title, `${support} would vote for ‹${name}›, so it starts a real election.`),
           tone: "warn",
         }
       : { ...major("transfer", title, `The leader sent TimeoutNow, so ‹${name}› skips the pre-vote.`), tone: "warn" };
   }
   if (role === "leader")
     return {
-      ...major("majority", `‹${name}› became leader of term ${term}`, `A majority (${support}) voted for ‹${name}›.`),
+      ...major("majority", `‹${name}› became leader of term ${term}`, `${support} voted for ‹${name}›.`),
       tone: "good",
     };
   const [rule, why] = FOLLOWER_REASONS.get(reason) ?? ["stepDown", sentence(reason)];
@@ -255,9 +257,7 @@ function explainReplication(event: NodeEvent, node: Witness): Explanation | null
           `‹${name}› learned that index ${index} is committed`,
           "The leader sent its commit index as leaderCommit.",
         );
-      const holders = node.holdersOf(index);
-      const majority = holders.length === 0 ? "A majority" : `A majority (${mentionsOf(holders)})`;
-      const why = `${majority} has stored entry ${index}, which is from the current term, ${event.term}.`;
+      const why = `${majorityText(node.configuration, node.holdersOf(index))} stored entry ${index}, which is from the current term, ${event.term}.`;
       return { ...major("commit", `‹${name}› committed up to index ${index}`, why), tone: "good" };
     }
     case "readConfirmed": {

@@ -60,7 +60,13 @@ function performOnNode(sandbox: Sandbox, { kind, target: name }: Action): void {
       return cluster.kill(node);
     case "powerOff":
       if (instance === null) return;
-      injected(sandbox, name, `‹${name}› lost power`, "A write that was not yet synced reaches the disk only in part.");
+      injected(
+        sandbox,
+        name,
+        `‹${name}› lost power`,
+        "A write that was not yet synced reaches the disk only in part. Unlike after a crash, its peers get no response at all.",
+      );
+      sandbox.wires.unpowered.add(name);
       cluster.kill(node);
       return virtualDisk.powerLoss(new Halfway(0), { keepPerMille: 0, torn: true, garbles: false });
     case "restart":

@@ -3,7 +3,7 @@
 export { errorMessage } from "../../../../raft/src/core/error-message.js";
 export type { Message, Raft, Role } from "../../../../raft/src/core/index.js";
 export { decodeConfiguration } from "../../../../raft/src/core/index.js";
-export { hasQuorum, isVoter } from "../../../../raft/src/core/membership/quorum.js";
+export { majority } from "../../../../raft/src/core/membership/quorum.js";
 export { submitChange, submitProposal, submitRead, submitTransfer } from "../../../../raft/src/runtime/group/requests.js";
 export type { CommittedEntry, NodeEvent, RaftError, StateMachine } from "../../../../raft/src/runtime/index.js";
 export { memberName } from "../../../../raft/src/runtime/member-id.js";
@@ -28,7 +28,7 @@ export {
 } from "../../../../raft/src/sim/index.js";
 export type { Member, NodeInstance } from "../../../../raft/src/sim/member.js";
 export { FAIR_WEATHER, VirtualNetwork } from "../../../../raft/src/sim/ports/virtual-network.js";
-export type { Culprit, TraceMessage } from "../../../../raft/src/sim/reference/trace.js";
+export type { Culprit, TraceConfiguration, TraceMessage } from "../../../../raft/src/sim/reference/trace.js";
 export { Coverage } from "../../../../raft/src/sim/reports/coverage.js";
 export { EventHash } from "../../../../raft/src/sim/reports/event-hash.js";
 export { World } from "../../../../raft/src/sim/world.js";

@@ -13,7 +13,7 @@ export function frameOf(sandbox: Sandbox): Frame {
   const leaderCore = leader === null ? null : sandbox.raftOf(leader);
   return {
     at: sandbox.now,
-    nodes: [...present].sort().map((name) => nodeFrame(sandbox.node(name), sandbox.cores.get(name), leaderCore)),
+    nodes: [...present].sort().map((name) => nodeFrame(sandbox, name, leaderCore)),
     messages: messageFrames(wires.flights, sandbox.scheduler.now()).filter(({ to }) => present.has(to)),
     partition: wires.partition,
     hash: sandbox.hash.value.toString(16).padStart(8, "0"),
@@ -23,11 +23,15 @@ export function frameOf(sandbox: Sandbox): Frame {
 
 const EMPTY_LOG = { entries: [], logStart: 0, lastLogIndex: 0, durableIndex: 0, commitIndex: 0, lastApplied: 0, details: [] };
 
-function nodeFrame(node: Node, raft: Raft | undefined, leader: Raft | null): NodeFrame {
-  const { name, instance } = node;
+function nodeFrame(sandbox: Sandbox, name: string, leader: Raft | null): NodeFrame {
+  const node = sandbox.node(name);
+  const raft = sandbox.cores.get(name);
+  const { instance } = node;
+  const isRemoved = sandbox.isRemoved(name);
   const hasSlowDisk = node.virtualDisk.faults.extraSyncMicros > 0;
   const isRunning = (instance?.host.running ?? null) !== null;
-  const common = { name, condition: conditionOf(node), isRunning, hasSlowDisk, notes: hasSlowDisk ? ["slow disk"] : [] };
+  const notes = [...(isRemoved ? ["removed"] : []), ...(hasSlowDisk ? ["slow disk"] : [])];
+  const common = { name, condition: conditionOf(node), isRunning, isRemoved, hasSlowDisk, notes };
   if (raft === undefined) return { ...common, role: null, currentTerm: null, ...EMPTY_LOG };
   const progress = leader?.progress.get(raft.id);
   const deadline = common.condition === "up" ? raft.electionDeadline : null;

@@ -6,8 +6,8 @@
 import type { ExplainedEvent, Explanation, Mark } from "../model/frame.js";
 import { ELECTION_MICROS, NAMES } from "../model/limits.js";
 import type { Setup } from "../model/link.js";
-import { Ballots } from "./ballots.js";
-import { explain, explainApply, explainExit, explainRestart, explainViolation, type Witness } from "./explain.js";
+import { explain, explainApply, explainExit, explainRestart, explainViolation } from "./explain.js";
+import { NodeObserver } from "./node-observer.js";
 import { planFor } from "./plan.js";
 import {
   ApplyOrderChecker,
@@ -15,7 +15,6 @@ import {
   Coverage,
   EventHash,
   errorMessage,
-  isVoter,
   type Member,
   type NodeEvent,
   type Observer,
@@ -48,13 +47,17 @@ export class Sandbox {
   readonly present: Set<string>;
   /** The latest core of each node. It outlives a crash, so that the view can still show the node's log. */
   readonly cores = new Map<string, Raft>();
+  /** The requests that await a node's response. `abandon` is called if that node stops first. */
+  readonly inFlight = new Set<{ readonly node: string; readonly abandon: () => void }>();
   /** The number of writes so far, which is also the value of the latest one. */
   writes = 0;
   violation: string | null = null;
   /** Called after every step of the scheduler. */
   afterStep: (() => void) | null = null;
   onEvent: ((name: string, event: NodeEvent) => void) | null = null;
-  readonly #ballots = new Map<string, Ballots>();
+  readonly #observed = new Map<string, NodeObserver>();
+  /** The nodes that a committed configuration has listed since their disk was last wiped. */
+  readonly #admitted: Set<string>;
   /** The scheduler's time when the bootstrap ended, which the user sees as time 0. */
   #origin = 0;
 
@@ -65,6 +68,7 @@ export class Sandbox {
     };
     this.wires = new Wires(this.scheduler, setup.seed);
     this.present = new Set(NAMES.slice(0, setup.nodes));
+    this.#admitted = new Set(this.present);
     this.cluster = new Cluster<Register>({
       plan: planFor(setup),
       nameOf: (index) => NAMES.charAt(index),
@@ -100,6 +104,13 @@ export class Sandbox {
     const termOf = (name: string): number => this.raftOf(name)?.currentTerm ?? 0;
     const leaders = [...this.present].filter((name) => this.raftOf(name)?.role === "leader");
     return leaders.sort((a, b) => termOf(b) - termOf(a))[0] ?? null;
+  }
+
+  /** Whether a node's removal is committed. A node that is down or partitioned stays on the ring until it learns of that. */
+  isRemoved(name: string): boolean {
+    return (
+      this.#admitted.has(name) && this.cluster.committedConfiguration?.members.every(({ id }) => nameOf(id) !== name) === true
+    );
   }
 
   /**
@@ -175,10 +186,12 @@ export class Sandbox {
       started: (name, raft) => {
         hash.add(scheduler.now(), name, raft.currentTerm, raft.lastLogIndex);
         this.cores.set(name, raft);
-        this.#ballots.set(name, new Ballots());
-        this.record(name, explainRestart(this.#witness(name, raft)));
+        const observed = new NodeObserver(raft);
+        this.#observed.set(name, observed);
+        this.record(name, explainRestart(observed.witness()));
       },
       opened: (name) => {
+        this.wires.unpowered.delete(name);
         const warning = this.node(name)
           .instance?.host.status()
           .warnings.find((each) => each === STORAGE_WARNINGS.tornWrite);
@@ -190,16 +203,24 @@ export class Sandbox {
             tone: "warn",
           });
       },
-      stopped: (name) => this.wires.senderCrashed(name),
+      stopped: (name) => {
+        this.wires.senderCrashed(name);
+        this.#observed.delete(name);
+        for (const { node, abandon } of this.inFlight) if (node === name) abandon();
+      },
       sent: (from, to, message) => {
         hash.addMessage(scheduler.now(), from, to, message);
-        this.#ballots.get(from)?.sent(message);
+        this.#observed.get(from)?.sent(message);
       },
-      received: (to, from, message) => this.#ballots.get(to)?.received(from, message),
-      event: (name, event, raft) => {
+      received: (to, from, message) => this.#observed.get(to)?.received(from, message),
+      event: (name, event) => {
         hash.addEvent(scheduler.now(), name, event);
         if (event.type === "roleChanged" && event.role === "leader") this.marks.push({ at: this.now, term: event.term });
-        const explanation = raft === null ? null : explain(event, this.#witness(name, raft));
+        if (event.type === "configurationCommitted")
+          for (const { id } of this.cluster.committedConfiguration?.members ?? []) this.#admitted.add(nameOf(id));
+        const observed = this.#observed.get(name);
+        observed?.follow(event);
+        const explanation = observed === undefined ? null : explain(event, observed.witness());
         if (explanation !== null) this.record(name, explanation);
         this.onEvent?.(name, event);
       },
@@ -208,30 +229,8 @@ export class Sandbox {
         this.record(name, explainExit(name));
         this.node(name).keptDown = true;
         this.present.delete(name);
+        this.#admitted.delete(name);
         this.cores.delete(name);
-      },
-    };
-  }
-
-  #witness(name: string, raft: Raft): Witness {
-    const ballots = this.#ballots.get(name);
-    const { role, currentTerm, votedFor, commitIndex, lastLogIndex, lastLogTerm } = raft;
-    return {
-      name,
-      role,
-      isVoter: isVoter(raft.configuration, raft.id),
-      currentTerm,
-      votedFor,
-      commitIndex,
-      lastLogIndex,
-      lastLogTerm,
-      supportersIn: (kind, term) => ballots?.supportersIn(kind, term) ?? [],
-      ballotOf: (candidate) => ballots?.ballotOf(candidate),
-      entryTypeAt: (index) => raft.entryAt(index)?.type,
-      holdersOf: (index) => {
-        const { voters, votersOutgoing } = raft.configuration;
-        const storedBy = (id: string): number => (id === raft.id ? raft.durableIndex : (raft.progress.get(id)?.matchIndex ?? 0));
-        return [...new Set([...voters, ...votersOutgoing])].filter((id) => storedBy(id) >= index);
       },
     };
   }

@@ -132,6 +132,7 @@ export class SimulationPlayer implements Player {
     return {
       marks: this.#marks,
       chapters: this.#chapters.filter(({ at }) => at <= takeover),
+      chapterCount: this.#chapters.length,
       origin: { kind: "simulation", link: { ...this.#setup, actions: this.#actions, at: null } },
     };
   }

@@ -1,5 +1,5 @@
 /** Reads the two kinds of files that `quorate simulate` writes: a trace, and a plan, which is run again to produce a trace. */
-import { InputError, MAX_FILE_BYTES, MAX_TRACE_NODES, MAX_TRACE_RECORDS } from "../model/limits.js";
+import { InputError, MAX_FILE_BYTES, MAX_TRACE_NODES, MAX_TRACE_RECORDS, quoted } from "../model/limits.js";
 import {
   type Culprit,
   errorMessage,
@@ -115,9 +115,19 @@ function tooLong(): InputError {
   return new InputError(`It has more than ${MAX_TRACE_RECORDS} records. Open the shrunk trace that quorate simulate wrote.`);
 }
 
-/** A plan does not name its workload, so the command's workloads are tried in turn. */
 function runPlan(fields: Record<string, unknown>): Trace {
   const plan = checkPlan(fields);
+  if (plan.workload === undefined) return runUnnamed(plan);
+  const { name, builtIn } = plan.workload;
+  const workload = [registers, forgetfulRegisters].find((each) => builtIn && each.name === name);
+  if (workload !== undefined) return runWorkload(plan, workload);
+  throw new InputError(
+    `It is a plan of the workload ${quoted(name)}, whose code the playground does not have. Open the trace instead: the .trace.jsonl file next to the plan.`,
+  );
+}
+
+/** Plans from earlier versions do not name their workload, so the built-in ones are tried in turn. */
+function runUnnamed(plan: Plan): Trace {
   const correct = runWorkload(plan, registers);
   if (correct.violation !== null) return correct;
   const forgetful = runWorkload(plan, forgetfulRegisters);
@@ -136,6 +146,7 @@ function checkPlan(fields: Record<string, unknown>): Plan {
   if (plan.nodes < 1 || plan.nodes + plan.standby > MAX_TRACE_NODES)
     throw wrong("nodes", `from 1 to ${MAX_TRACE_NODES}, including standby`);
   if (!(plan.clients.count <= 1000)) throw wrong("clients.count", "at most 1000");
+  if (plan.workload !== undefined && typeof plan.workload?.name !== "string") throw wrong("workload.name", "a string");
   return plan;
 }
 

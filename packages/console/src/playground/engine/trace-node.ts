@@ -103,11 +103,10 @@ export class TraceNode {
 
   /** A trace has neither the leader's matchIndex, nor an entry's type at the moment of its append. */
   witness(): Witness {
-    const { voters, votersOutgoing } = this.#configuration;
     return {
       name: nameOf(this.#id),
       role: this.#role,
-      isVoter: [...voters, ...votersOutgoing].includes(this.#id),
+      configuration: this.#configuration,
       currentTerm: this.#currentTerm,
       votedFor: this.#votedFor,
       lastLogIndex: this.#lastLogIndex,

@@ -88,6 +88,7 @@ export class TracePlayer implements Player {
     return {
       marks: this.#marks,
       chapters: [],
+      chapterCount: 0,
       origin: { kind: "trace", name: this.#name, note, hasViolation: violation !== null },
     };
   }

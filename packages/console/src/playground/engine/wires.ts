@@ -22,6 +22,8 @@ export class Wires {
   partition: readonly string[] = [];
   /** Messages that match are lost. Scenarios use this to arrange a particular history. */
   loses: MessageFilter | null = null;
+  /** The nodes whose machine has no power. */
+  readonly unpowered = new Set<string>();
   readonly #scheduler: Scheduler;
   readonly #flightOf = new WeakMap<Note, Flight>();
   #heals: (() => void)[] = [];
@@ -32,6 +34,8 @@ export class Wires {
     const weather = { ...FAIR_WEATHER, delayLow: 100, delayHigh: 500 };
     this.network = new VirtualNetwork<Note>({ scheduler, random: new SeededRandom(seed, 3), weather });
     this.network.onDeparted = (_from, to, note, arrival) => this.#departed(note, nameAt(to), arrival);
+    // A refusal comes from the machine's operating system, and must reach the caller.
+    this.network.isSilent = (from, to) => this.unpowered.has(nameAt(to)) || this.separates(nameAt(from), nameAt(to));
     this.network.shouldDrop = (note) => {
       const flight = this.#flightOf.get(note);
       return flight !== undefined && flight.endsAt < flight.arrivesAt;
@@ -49,11 +53,11 @@ export class Wires {
     this.partition = side;
     this.#heals = NAMES.split("").flatMap((from) =>
       NAMES.split("")
-        .filter((to) => this.#separates(from, to))
+        .filter((to) => this.separates(from, to))
         .map((to) => this.network.cut(firstAddress(from), firstAddress(to))),
     );
     for (const heal of earlier) heal();
-    for (const flight of this.flights) if (this.#separates(flight.from, flight.to)) this.#loseMidway(flight);
+    for (const flight of this.flights) if (this.separates(flight.from, flight.to)) this.#loseMidway(flight);
   }
 
   /** Returns the dropped message, or null if it is not in flight. */
@@ -69,7 +73,7 @@ export class Wires {
     for (const flight of this.flights) if (flight.from === name) this.drop(flight.id);
   }
 
-  #separates(from: string, to: string): boolean {
+  separates(from: string, to: string): boolean {
     return this.partition.includes(from) !== this.partition.includes(to);
   }
 
@@ -83,7 +87,7 @@ export class Wires {
     const sentAt = this.#scheduler.now();
     const flight: Flight = { id: this.#nextId, from, to, message, sentAt, arrivesAt, endsAt: arrivesAt };
     this.#nextId += 1;
-    if (this.#separates(from, to) || this.loses?.(message, from, to) === true) this.#loseMidway(flight);
+    if (this.separates(from, to) || this.loses?.(message, from, to) === true) this.#loseMidway(flight);
     this.#flightOf.set(note, flight);
     this.flights = this.flights.filter(({ endsAt }) => endsAt > sentAt);
     this.flights.push(flight);

@@ -28,6 +28,8 @@ export interface NodeFrame extends NodeView {
   /** Further state for the inspector. */
   readonly details: readonly Field[];
   readonly hasSlowDisk?: boolean;
+  /** The node's removal is committed, but it has not shut down yet. */
+  readonly isRemoved?: boolean;
   /** Only on the node that a violation is about: the index of the entry at fault, or 0 if there is none. */
   readonly failedIndex?: number;
 }
@@ -86,7 +88,10 @@ export interface History {
   /** The latest events up to the frame's time, oldest first. */
   readonly events: readonly ExplainedEvent[];
   readonly marks: readonly Mark[];
+  /** The steps of the scenario up to the user's first action. */
   readonly chapters: readonly Chapter[];
+  /** The number of steps in the whole scenario. */
+  readonly chapterCount: number;
   readonly origin:
     | { readonly kind: "simulation"; readonly link: Link }
     | { readonly kind: "trace"; readonly name: string; readonly note: string; readonly hasViolation: boolean };

@@ -34,7 +34,7 @@ function Group({ title, children }: { readonly title: string; readonly children:
 function NodeActions() {
   const node = selectedNode.value;
   if (frame.value === null || node === undefined) return null;
-  const { name, condition, role, hasSlowDisk } = node;
+  const { name, condition, role, hasSlowDisk, isRemoved = false } = node;
   const names = frame.value.nodes.map((each) => each.name);
   const side = frame.value.partition.filter((each) => names.includes(each));
   const spare = NAMES.split("").find((each) => !names.includes(each));
@@ -76,9 +76,9 @@ function NodeActions() {
         {button("timeout", "Time out", isUp && role !== "leader" && role !== "learner")}
       </Group>
       <Group title={`Operate ‹${name}›`}>
-        {button("transfer", "Make leader", role !== "leader" || !isUp)}
+        {button("transfer", "Make leader", !isRemoved && (role !== "leader" || !isUp))}
         {button("snapshot", "Snapshot", isUp)}
-        {condition === "outside" ? button("add", "Add") : button("remove", "Remove", names.length > 1)}
+        {condition === "outside" ? button("add", "Add") : button("remove", "Remove", !isRemoved && names.length > 1)}
       </Group>
       <fieldset>
         <legend>Partition these nodes from the rest</legend>

@@ -56,7 +56,7 @@ function Introduction() {
 }
 
 function ScenarioGuide({ id, link }: { readonly id: ScenarioId; readonly link: Link }) {
-  const chapters = history.value?.chapters ?? [];
+  const { chapters = [], chapterCount = 0 } = history.value ?? {};
   const takeover = link.actions[0]?.at ?? Number.POSITIVE_INFINITY;
   const hasTakenOver = useComputed(() => frame.value?.at ?? 0).value >= takeover;
   const index = chapterIndex.value;
@@ -82,7 +82,7 @@ function ScenarioGuide({ id, link }: { readonly id: ScenarioId; readonly link: L
   };
   const lastLabel = following === undefined ? "Free play" : "Next scenario";
   return (
-    <Panel title={title} class="guide" aside={index >= 0 && <span class="muted">{`${index + 1} of ${chapters.length}`}</span>}>
+    <Panel title={title} class="guide" aside={index >= 0 && <span class="muted">{`${index + 1} of ${chapterCount}`}</span>}>
       <div class="stack">
         <div class="guide-buttons">
           <Button disabled={previous === undefined} onClick={() => seek(previous?.at ?? 0)}>

@@ -25,6 +25,7 @@ function NodeInspector({ node }: { readonly node: NodeFrame }) {
     >
       <div class="stack">
         <Fields fields={fields} />
+        {node.isRemoved === true && <p>The cluster has removed this node. It shuts down once it learns of that.</p>}
         {fields.some(([name]) => name === "x") && (
           <p class="muted">x is the replicated state: the last write that this node has applied.</p>
         )}

@@ -5,7 +5,7 @@ import { Button, Panel } from "../../ui/components.js";
 import { Icon } from "../../ui/icon.js";
 import { termStyle } from "../../ui/theme.js";
 import type { NodeFrame } from "../model/frame.js";
-import { frame } from "../state.js";
+import { frame, runNumber } from "../state.js";
 import { reveal } from "./reveal.js";
 import "./logs.css";
 
@@ -33,10 +33,10 @@ export function Logs() {
   const count = Math.max(Math.min(needed, FITTED_COLUMNS), Math.floor(width.value / COLUMN_WIDTH));
   const hidden = Math.max(0, needed - count);
   const failedIndex = Math.max(0, ...nodes.map((node) => node.failedIndex ?? 0));
-  // Centers the entry that a violation is about.
+  // Centers the entry that a violation is about. Any other run starts at the end of its logs.
   useLayoutEffect(() => {
     offset.value = failedIndex === 0 ? 0 : Math.max(0, needed - failedIndex - Math.floor(count / 2));
-  }, [failedIndex, failedIndex > 0 && count]);
+  }, [runNumber.value, failedIndex, failedIndex > 0 && count]);
   const back = Math.min(offset.value, hidden);
   const indexes = Array.from({ length: count }, (_, column) => hidden - back + column + 1);
   const scroll = (by: number) => (): void => {

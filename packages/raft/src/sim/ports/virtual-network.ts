@@ -93,6 +93,8 @@ export class VirtualNetwork<Note = never> {
   onProgress: ((at: string, peer: string) => void) | null = null;
   /** Asked before a payload with a note is delivered. If it returns true, the payload is lost. */
   shouldDrop: ((note: Note) => boolean) | null = null;
+  /** Asked before an address without a listener refuses a connection. If it returns true, there is no response instead. */
+  isSilent: ((from: string, to: string) => boolean) | null = null;
   onIncident: ((what: NetworkIncident, from: string, to: string, note?: Note | null) => void) | null = null;
 
   constructor(options: VirtualNetworkOptions) {
@@ -242,6 +244,7 @@ export class VirtualNetwork<Note = never> {
     const to = this.#listening.get(peer.address);
     const again = (reason: string, refused: boolean, rejected = false): void =>
       this.#redial(from, peer.name, channel, () => from.handler?.closed(peer.name, channel, reason, refused, rejected));
+    if (to === undefined && this.isSilent?.(from.address, peer.address) === true) return again("no response", false);
     if (to === undefined || !to.alive || this.#refusals.has(pairOf(from.address, peer.address)))
       return again("connection refused", true);
     if (this.isCut(from.address, peer.address) || this.isCut(peer.address, from.address)) return again("no response", false);
@@ -335,7 +338,7 @@ export class VirtualNetwork<Note = never> {
     };
     this.#later(from, 10 * REDIAL_MICROS, () => finish(new Error("no response"), null));
     const to = this.#listening.get(address);
-    if (to === undefined && this.isCut(from.address, address)) return;
+    if (to === undefined && (this.isCut(from.address, address) || this.isSilent?.(from.address, address) === true)) return;
     if (to === undefined) return this.#later(from, this.#delay(), () => finish(new ProbeRefused("connection refused"), null));
     this.#later(to, this.#delay(), () => {
       if (!to.alive || this.isCut(from.address, address)) return;
