@@ -34,12 +34,15 @@ const CALL_TIMEOUT_MS = 15_000;
 const TOKEN_REJECTED = /^etcdserver: (user name is empty|invalid auth token|revision of auth store is old)$/;
 const MAX_TOKENS = 3;
 
-async function send(name: string, request: unknown, timeoutMs: number | null, token: string | null): Promise<Response> {
+/** A timeout in milliseconds, or a signal with which the user cancels a request that may take any time. */
+type Limit = number | AbortSignal;
+
+async function send(name: string, request: unknown, limit: Limit, token: string | null): Promise<Response> {
   const response = await fetch(`api/${name}`, {
     method: "POST",
     headers: { "content-type": "application/json", ...(token !== null && { authorization: token }) },
     body: JSON.stringify(request),
-    signal: timeoutMs === null ? null : AbortSignal.timeout(timeoutMs),
+    signal: typeof limit === "number" ? AbortSignal.timeout(limit) : limit,
   }).catch(() => {
     throw new NoResponse("the member did not respond");
   });
@@ -47,11 +50,11 @@ async function send(name: string, request: unknown, timeoutMs: number | null, to
   return response;
 }
 
-async function post(name: string, request: unknown, timeoutMs: number | null): Promise<Response> {
+async function post(name: string, request: unknown, limit: Limit): Promise<Response> {
   for (let tokens = 1; ; tokens += 1) {
     const { token } = session;
     try {
-      return await send(name, request, timeoutMs, token);
+      return await send(name, request, limit, token);
     } catch (error) {
       if (!TOKEN_REJECTED.test((error as Error).message) || tokens === MAX_TOKENS) throw error;
       if (session.token === token) await renewToken();
@@ -113,6 +116,6 @@ export async function act<Name extends keyof Actions>(name: Name, request: Actio
 }
 
 /** Rejects if the download is incomplete, so that a truncated file is never saved. */
-export async function fetchBackup(): Promise<Blob> {
-  return await (await post("backup", {}, null)).blob();
+export async function fetchBackup(signal: AbortSignal): Promise<Blob> {
+  return await (await post("backup", {}, signal)).blob();
 }

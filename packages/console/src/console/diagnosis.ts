@@ -20,7 +20,11 @@ const SLOW_SYNC_MS = 100;
 export const QUOTA_SHARE = 0.8;
 export const MEMORY_SHARE = 0.9;
 const UNSTABLE_TERMS = 5;
-const SEVERITY = ["bad", "warn", "accent", "good"];
+const SEVERITY = ["bad", "warn", "good", "accent"];
+
+/** A restored cluster always has a token, and a node with another token never joins. */
+export const HOW_TO_JOIN =
+  "with `quorate serve --join`, an empty data directory, and its own `--name` and `--peer-address`. Copy `--cluster`, any `--cluster-token` and the security options from the other members.";
 
 const DISCOVERY_TITLES: Readonly<Record<string, string>> = {
   secondCluster: "Discovery has found a second cluster",
@@ -35,9 +39,10 @@ export function diagnose(state: ClusterState, history: History = new Map(), jobs
     ...(start === null ? [...availability(state), ...memberProblems(state), ...instability(history)] : [start]),
     ...state.alarms.map((alarm) => storeAlarm(state, alarm)),
     ...discoveryAlarms(state),
-    ...jobFindings(jobs),
-  ].sort((a, b) => SEVERITY.indexOf(a.tone) - SEVERITY.indexOf(b.tone));
-  return start !== null || findings.some(({ tone }) => tone !== "accent") ? findings : [healthy(state), ...findings];
+  ];
+  // A job's problems say nothing about the cluster's health.
+  if (findings.every(({ tone }) => tone === "accent")) findings.push(healthy(state));
+  return [...findings, ...jobFindings(jobs)].sort((a, b) => SEVERITY.indexOf(a.tone) - SEVERITY.indexOf(b.tone));
 }
 
 const JOB_PROBLEMS = [
@@ -157,7 +162,7 @@ function availability(state: ClusterState): Finding[] {
         underDev ??
         (state.usesDiscovery
           ? "Restart the replica or start a new one. The leader replaces a dead voter when a substitute has caught up."
-          : "Restart the member or repair its network. If its data is lost, run `quorate member remove`, start it with an empty directory, `--join` and the same `--cluster` list, and run `quorate member add`."),
+          : `Restart the member or repair its network. If its data is lost, run \`quorate member remove\` and \`quorate member add\`, and start it ${HOW_TO_JOIN}`),
     });
   return findings;
 }
@@ -219,8 +224,7 @@ function memberProblems(state: ClusterState): Finding[] {
     tone: "accent",
     title: `${subject(awaited, "is", "are")} joining`,
     detail: "A new member votes only after it has started and caught up.",
-    remedy:
-      "Start it with `quorate serve --join` and the same `--cluster` list as the other members, or remove it to cancel the change.",
+    remedy: `Start it ${HOW_TO_JOIN} To cancel the change, remove the member.`,
   }));
   const versions = [...new Set(up.flatMap(({ details }) => details?.version ?? []))];
   if (versions.length > 1)

@@ -58,7 +58,12 @@ export function capitalized(text: string): string {
 }
 
 export function toBase64(text: string): string {
-  return btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
+  return btoa(utf8Of(text));
+}
+
+/** The result has one character per byte. */
+function utf8Of(text: string): string {
+  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
 }
 
 /** Returns null unless the bytes are UTF-8. A byte order mark is kept. An excerpt may end in the middle of a character. */
@@ -73,12 +78,15 @@ export function decodeText(base64: string, isExcerpt = false): string | null {
 
 const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\\": "\\\\" };
 
+function escapedByte(byte: string): string {
+  return ESCAPES[byte] ?? `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
+}
+
+/** `\x` always stands for one byte, so that `parseKey` can tell a binary key from text. */
 function escaped(character: string): string {
   const code = character.codePointAt(0) ?? 0;
-  if (code > 0xffff) return `\\u{${code.toString(16)}}`;
-  return (
-    ESCAPES[character] ?? (code < 256 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`)
-  );
+  if (code < 0x80) return escapedByte(character);
+  return code > 0xffff ? `\\u{${code.toString(16)}}` : `\\u${code.toString(16).padStart(4, "0")}`;
 }
 
 /** Escapes characters that are invisible or reorder the text around them. */
@@ -98,9 +106,27 @@ export function formatName(name: string): string {
   return name.replaceAll(AMBIGUOUS, escaped);
 }
 
-export function formatKey(base64: string): string {
-  const text = decodeText(base64);
-  return text === null ? binary(formatName(atob(base64))) : formatName(text);
+export function formatKey(base64: string, isExcerpt = false): string {
+  const text = decodeText(base64, isExcerpt);
+  return text === null ? binary(atob(base64).replaceAll(AMBIGUOUS, escapedByte)) : formatName(text);
+}
+
+const ESCAPE = /(\\(?:[nrt\\]|x\p{AHex}{2}|u\p{AHex}{4}|u\{(?:10|\p{AHex})?\p{AHex}{1,4}\}))/u;
+
+/** The inverse of `formatKey`, for filters. A backslash that starts no escape stands for itself. */
+export function parseKey(shown: string): string {
+  const bytesOf = (sequence: string): string => {
+    const named = Object.keys(ESCAPES).find((character) => ESCAPES[character] === sequence);
+    const code = Number.parseInt(sequence.slice(2).replace("{", ""), 16);
+    return named ?? (sequence.startsWith("\\x") ? String.fromCharCode(code) : utf8Of(String.fromCodePoint(code)));
+  };
+  const parts = shown.split(ESCAPE).map((part, at) => (at % 2 === 0 ? utf8Of(part) : bytesOf(part)));
+  return btoa(parts.join(""));
+}
+
+/** The inverse of `formatName`. Text that is not valid UTF-8 is returned as it is. */
+export function parseName(shown: string): string {
+  return decodeText(parseKey(shown)) ?? shown;
 }
 
 /** Shortens text for a list or a title. */
@@ -111,7 +137,7 @@ export function brief(text: string): string {
 
 /** `bytes` has one character per byte. */
 function binary(bytes: string): string {
-  return bytes.replaceAll(/[^ -~]/g, escaped);
+  return bytes.replaceAll(/[^ -~]/g, escapedByte);
 }
 
 /** Shows text as it is, and binary data with escapes. */

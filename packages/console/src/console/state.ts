@@ -107,7 +107,8 @@ export function linkTo(view: string, parameters: Readonly<Record<string, string 
 /** Changes parameters of the current view, without an entry in the browser's history. */
 export function setParameters(changes: Readonly<Record<string, string | null>>): void {
   const { view, parameters } = route.value;
-  location.replace(linkTo(view, { ...Object.fromEntries(parameters), ...changes }));
+  // Unlike `location.replace`, this fires no "popstate", which would close an open dialog.
+  window.history.replaceState(null, "", linkTo(view, { ...Object.fromEntries(parameters), ...changes }));
   followLocation();
 }
 

@@ -1,8 +1,9 @@
 /** What the console tells an operator about each condition, and how it shows bytes as text. */
 import { expect, test } from "vitest";
+import { SeededRandom } from "../../../raft/src/sim/index.js";
 import type { ClusterState } from "../../src/console/api.js";
 import { diagnose } from "../../src/console/diagnosis.js";
-import { brief, editable, formatKey, formatValue, toBase64 } from "../../src/console/format.js";
+import { brief, editable, formatKey, formatValue, parseKey, toBase64 } from "../../src/console/format.js";
 import { cluster, down, member } from "./states.js";
 
 const [a, b, c] = [member("a", {}, { role: "leader" }), member("b"), member("c")];
@@ -50,6 +51,30 @@ test("many elections in the history are reported", () => {
   expect(diagnose(cluster([a, b, c]), history)).toMatchObject([{ title: "Leadership is unstable" }]);
 });
 
+test("a job's warning comes first, and does not hide the cluster's health", () => {
+  const [none, one] = [
+    { rows: [], total: 0 },
+    { rows: ["report"], total: 1 },
+  ];
+  const findings = diagnose(cluster([a, b, c]), new Map(), { failed: one, late: none, paused: one });
+  expect(findings.map(({ title }) => title)).toEqual(["1 job has failed", "Healthy", "1 job is paused"]);
+});
+
+test.each([true, false])("the advice for a member names the options that it needs to join (started: %s)", (started) => {
+  const { remedy } = diagnose(cluster([a, b, down("c", { started })])).at(-1) ?? {};
+  for (const flag of ["--join", "--name", "--peer-address", "--cluster", "--cluster-token"])
+    expect(remedy).toContain(`${flag}\``);
+});
+
+test("a filter reads every key as the list shows it", () => {
+  const random = new SeededRandom(1);
+  const parts = ["a", " ", "\\", "n", "x41", "u{41}", "\n", "\0", "é", "\x85", "\xa0", "\u200d", "\u{e0001}", "🙂"];
+  const chunks = [...parts.map((part) => atob(toBase64(part))), "\xa0", "\xff"];
+  const keys = Array.from({ length: 500 }, () => btoa(Array.from({ length: 4 }, () => random.pick(chunks)).join("")));
+  expect(keys.map((key) => parseKey(formatKey(key)))).toEqual(keys);
+  for (const text of ["C:\\dir", "a\\", "\\x4", "\\u{110000}"]) expect(parseKey(text)).toBe(toBase64(text));
+});
+
 test("invisible characters and binary data are escaped", () => {
   expect(formatKey(toBase64("é\u202etxt\n\0"))).toBe("é\\u202etxt\\n\\x00");
   expect(formatKey(btoa("a\xff"))).toBe("a\\xff");
@@ -59,7 +84,7 @@ test("invisible characters and binary data are escaped", () => {
 test("keys that differ in whitespace or in an escape look different", () => {
   const keys = ["a b", "a  b", "a b ", " a b", "a\u00a0b", "a\\xa0b", "a\u200d b", "a\u{e0001} b"];
   expect(keys.map((key) => formatKey(toBase64(key)))).toEqual(
-    String.raw`a b|a\x20\x20b|a b\x20|\x20a b|a\xa0b|a\\xa0b|a\u200d b|a\u{e0001} b`.split("|"),
+    String.raw`a b|a\x20\x20b|a b\x20|\x20a b|a\u00a0b|a\\xa0b|a\u200d b|a\u{e0001} b`.split("|"),
   );
   expect(formatValue({ bytes: toBase64("a  \\"), size: 4 })).toBe("a  \\");
 });

@@ -119,7 +119,7 @@ describe.skipIf(browserMissing)(`the console in ${BROWSER}`, () => {
     await store.pauseJob("report");
     await shows(page, "1 job is paused");
     await shows(page, "1 job has failed");
-    expect(await page.getByText("Healthy").count()).toBe(0);
+    await shows(page, "Healthy");
     await store.resumeJob("report");
     await page.getByRole("link", { name: "report" }).first().click();
     await shows(page, "no paper");
@@ -230,11 +230,13 @@ describe.skipIf(browserMissing)(`the console in ${BROWSER}`, () => {
 
   test("creates a key that was deleted during an edit only with consent", async () => {
     const { page, store } = await start({ console: { actions: true } }, `#keys?key=${btoa("key")}`);
-    await store.put("key", "old");
+    await store.put("key", "old", { lease: await store.lease() });
     await press(page, "Edit…");
+    await shows(page, "The key keeps its lease");
     await store.delete("key");
     await press(page, "Save");
-    await shows(page, "The key no longer exists");
+    await shows(page, "The key no longer exists, so nothing was written");
+    expect(await page.getByText("The key keeps its lease").count()).toBe(0);
     await press(page, "Save");
     await page.getByLabel("Create the key again").check();
     expect(await store.get("key")).toBeUndefined();
@@ -298,6 +300,71 @@ describe.skipIf(browserMissing)(`the console in ${BROWSER}`, () => {
     await press(page, "Disarm");
     await shows(page, "The alarm was disarmed");
     await store.put("small", "fits");
+  });
+
+  test("follows a lease's link to a binary key, formats an open value once, and closes a dialog on Back", async () => {
+    const { page, store, port } = await start({ console: { actions: true } }, "#locks");
+    const value = "x".repeat(1000);
+    const body = JSON.stringify({ key: btoa("k\xff\n"), value: btoa(value), lease: String((await store.lease()).id) });
+    expect((await fetch(`http://127.0.0.1:${port}/v3/kv/put`, { method: "POST", body })).status).toBe(200);
+    await page.getByRole("link", { name: "k\\xff\\n" }).click();
+    await press(page, "k\\xff\\n");
+    await page.locator(".key pre").waitFor();
+    const decoded = await page.evaluateHandle(() => {
+      const texts: string[] = [];
+      const decode = atob.bind(window);
+      window.atob = (text) => {
+        texts.push(text);
+        return decode(text);
+      };
+      return texts;
+    });
+    for (let polls = 0; polls < 2; polls += 1) await page.waitForResponse("**/api/history");
+    expect(await decoded.jsonValue()).not.toContain(btoa(value));
+    await press(page, "Delete…");
+    await page.getByRole("dialog").waitFor();
+    await page.evaluate(() => history.back());
+    await page.getByRole("dialog").waitFor({ state: "detached" });
+  });
+
+  test("cancels a download from a member that hangs, and disables actions while it is disconnected", async () => {
+    const { page, store } = await start({ console: { actions: true } });
+    await store.schedule("report", "0 0 0 1 1 * 2999", () => undefined);
+    await store.lock("orders");
+    await page.route("**/api/backup", () => undefined);
+    await press(page, "Download backup…");
+    await Promise.all([page.waitForRequest("**/api/backup"), press(page, "Download")]);
+    await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().endsWith("backup")), press(page, "Cancel")]);
+    await page.route("**/api/viewer", (route) => route.abort());
+    await shows(page, "Disconnected from");
+    const disabled = (name: string) => page.getByRole("button", { name, disabled: true }).waitFor();
+    await page.getByRole("link", { name: "Locks" }).click();
+    await disabled("Release…");
+    await page.getByRole("link", { name: "Jobs", exact: true }).click();
+    await page.getByRole("link", { name: "report", exact: true }).click();
+    await disabled("Pause…");
+    await disabled("Run now…");
+  });
+
+  test("promotes a learner", async () => {
+    const shared = { cluster: `a=127.0.0.1:${await freePort()}`, console: { actions: true } };
+    const { page, store: initial, port, folder } = await start(shared, "#cluster?member=b");
+    // The only initial member accepts other voters once it runs with `join`.
+    await initial.close();
+    await using store = await openStore({
+      ...shared,
+      join: true,
+      directory: join(folder, "data"),
+      listenClient: `127.0.0.1:${port}`,
+    });
+    const peerAddress = `127.0.0.1:${await freePort()}`;
+    await store.node.membership.add({ address: peerAddress }, { learner: true, waitFor: "committed" });
+    await using _learner = await openStore({ cluster: shared.cluster, name: "b", peerAddress, directory: join(folder, "b") });
+    await press(page, "Promote…");
+    await shows(page, "The quorum will be 2 of 2");
+    await press(page, "Promote");
+    await shows(page, "b is now a voter");
+    expect(store.node.status().members.map(({ voter }) => voter)).toEqual([true, true]);
   });
 
   test("offers no actions when it is read-only, and the server refuses them", async () => {

@@ -11,9 +11,11 @@ import {
   query,
   type StoreAlarm,
 } from "../api.js";
+import { HOW_TO_JOIN } from "../diagnosis.js";
 import { brief, editable, formatBytes, formatKey, toBase64 } from "../format.js";
 import { moveTo } from "../session.js";
 import { consoleAt, setParameters } from "../state.js";
+import { Advice } from "./advice.js";
 import { ask, type Field } from "./confirm.js";
 import { Value } from "./value.js";
 
@@ -35,8 +37,7 @@ export function askToAdd(): void {
     body: (
       <>
         <p>
-          The node at this address receives all data. Start it before or after you add it, with <code>quorate serve --join</code>{" "}
-          and the same <code>--cluster</code> list as the other members.
+          The node at this address receives all data. Start it before or after you add it, <Advice text={HOW_TO_JOIN} />
         </p>
         <label class="stack">
           Peer address
@@ -56,6 +57,28 @@ export function askToAdd(): void {
   });
 }
 
+function Quorum({ voters }: { readonly voters: number }) {
+  return (
+    <p>
+      The quorum will be {Math.floor(voters / 2) + 1} of {voters}.
+    </p>
+  );
+}
+
+export function askToPromote({ members }: ClusterState, { id, name }: MemberState): void {
+  ask({
+    title: `Promote ${name} to a voter?`,
+    body: (
+      <>
+        <p>The learner must have caught up with the leader.</p>
+        <Quorum voters={members.filter(({ voter }) => voter).length + 1} />
+      </>
+    ),
+    verb: "Promote",
+    run: () => act("promote-member", { id }).then(() => `${name} is now a voter`),
+  });
+}
+
 export function askToRemove(state: ClusterState, { id, name, voter }: MemberState): void {
   const left = state.members.filter((member) => member.voter && member.id !== id).length;
   ask({
@@ -63,11 +86,7 @@ export function askToRemove(state: ClusterState, { id, name, voter }: MemberStat
     body: (
       <>
         <p>The member stops, and can return only as a new member with an empty data directory.</p>
-        {voter && left > 0 && (
-          <p>
-            The quorum will be {Math.floor(left / 2) + 1} of {left}.
-          </p>
-        )}
+        {voter && left > 0 && <Quorum voters={left} />}
         {name === state.servedBy && <p>This member serves the console, so the page will disconnect.</p>}
       </>
     ),
@@ -101,8 +120,9 @@ export function askToBackUp(): void {
       </p>
     ),
     verb: "Download",
-    async run() {
-      const backup = await fetchBackup();
+    isAbortable: true,
+    async run(_field, closed) {
+      const backup = await fetchBackup(closed);
       const link = document.createElement("a");
       link.href = URL.createObjectURL(backup);
       link.download = `quorate-${new Date().toISOString().slice(0, 19).replaceAll(":", "")}Z.backup`;
@@ -190,6 +210,10 @@ export function askToCreate(prefix: string): void {
 function guardedChange(key: string, opened: KeyVersion) {
   /** Undefined if the key has been deleted. */
   const latest = signal<KeyVersion | undefined>(opened);
+  /** Shows a remark about the key's lease, unless the key has lost it or no longer exists. */
+  function IfLeased({ text }: { readonly text: string }) {
+    return typeof latest.value?.lease === "string" ? text : null;
+  }
   /** The labels of the checkbox for a key that has changed, and for one that has been deleted. */
   function Conflict({ ifChanged, ifDeleted }: { readonly ifChanged: string; readonly ifDeleted?: string }) {
     const current = latest.value;
@@ -217,13 +241,13 @@ function guardedChange(key: string, opened: KeyVersion) {
       throw error;
     }
   }
-  return { Conflict, attempt };
+  return { Conflict, IfLeased, attempt };
 }
 
 export function askToEdit(key: string, version: KeyVersion): void {
   const draft = editable(version.value.bytes);
   if (draft === null) return;
-  const { Conflict, attempt } = guardedChange(key, version);
+  const { Conflict, IfLeased, attempt } = guardedChange(key, version);
   ask({
     title: `Edit ${brief(formatKey(key))}`,
     body: (
@@ -231,7 +255,7 @@ export function askToEdit(key: string, version: KeyVersion): void {
         <ValueField text={draft.text} />
         <p class="muted">
           The value is saved only if nobody has changed the key in the meantime.
-          {version.lease !== null && " The key keeps its lease."}
+          <IfLeased text=" The key keeps its lease." />
         </p>
         <Conflict ifChanged="Overwrite this value" ifDeleted="Create the key again" />
       </>
@@ -245,14 +269,14 @@ export function askToEdit(key: string, version: KeyVersion): void {
 }
 
 export function askToDelete(key: string, version: KeyVersion): void {
-  const { Conflict, attempt } = guardedChange(key, version);
+  const { Conflict, IfLeased, attempt } = guardedChange(key, version);
   ask({
     title: `Delete ${brief(formatKey(key))}?`,
     body: (
       <>
         <p>
           The key is deleted only if nobody has changed it in the meantime.
-          {version.lease !== null && " It has a lease. If it represents a lock, its holder loses the lock."}
+          <IfLeased text=" It has a lease. If it represents a lock, its holder loses the lock." />
         </p>
         <Conflict ifChanged="Delete this value" />
       </>

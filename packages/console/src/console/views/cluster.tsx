@@ -9,7 +9,7 @@ import { hasSlowDisk, LAG_ENTRIES, MEMORY_SHARE, QUOTA_SHARE } from "../diagnosi
 import { formatBytes, formatCount, formatDuration, formatNames, NONE, sentence } from "../format.js";
 import { clusterViewOf, labelOf, mostRelevant, nodeOf, shortName } from "../nodes.js";
 import { canAct, route, setParameters } from "../state.js";
-import { askToAdd, askToBackUp, askToControl, askToRemove, askToTransfer } from "./actions.js";
+import { askToAdd, askToBackUp, askToControl, askToPromote, askToRemove, askToTransfer } from "./actions.js";
 import { Charts } from "./charts.js";
 import { type Column, Table } from "./table.js";
 
@@ -150,6 +150,7 @@ function MemberPanel({ state, member }: { readonly state: ClusterState; readonly
 function MemberActions({ state, member }: { readonly state: ClusterState; readonly member: MemberState }) {
   const { name, voter, up } = member;
   const phase = state.processes?.find((each) => each.name === name)?.phase;
+  const isLearner = !voter && !state.joining.includes(name) && !state.usesDiscovery;
   const button = (label: string, isPossible: boolean, onClick: () => void, variant: "normal" | "danger" = "normal") => (
     <Button variant={variant} disabled={!canAct.value || !isPossible} onClick={onClick}>
       {label}
@@ -166,6 +167,7 @@ function MemberActions({ state, member }: { readonly state: ClusterState; readon
           {button("Restart…", true, () => askToControl(state, name, "restart"))}
         </>
       )}
+      {isLearner && button("Promote…", up && state.leader !== null, () => askToPromote(state, member))}
       {button("Make leader…", voter && up && state.leader !== null && state.leader !== name, () => askToTransfer(member))}
       {button("Remove…", state.leader !== null && state.members.length > 1, () => askToRemove(state, member), "danger")}
     </div>

@@ -18,8 +18,10 @@ export interface Question {
   /** The label of the button that confirms. */
   readonly verb: string;
   readonly destructive?: boolean;
-  /** Resolves with a message that says what was done. */
-  readonly run: (field: Field) => Promise<string>;
+  /** The action changes nothing, so the dialog may be closed while it runs. Any other action must show its outcome first. */
+  readonly isAbortable?: boolean;
+  /** Resolves with a message that says what was done. `closed` is aborted when the dialog closes. */
+  readonly run: (field: Field, closed: AbortSignal) => Promise<string>;
 }
 
 const OUTCOME_MS = 6000;
@@ -35,18 +37,22 @@ export function Confirmation() {
   return question.value === null ? null : <Dialog {...question.value} />;
 }
 
-function Dialog({ title, body, verb, destructive = false, run }: Question) {
+function Dialog({ title, body, verb, destructive = false, isAbortable = false, run }: Question) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState<{ readonly text: string; readonly isUnknown: boolean } | null>(null);
+  const [closing] = useState(() => new AbortController());
+  const staysOpen = isBusy && !isAbortable;
   // The browser moves the focus to the first field, or to Cancel, and restores it when the dialog closes.
   useLayoutEffect(() => dialog.current?.showModal(), []);
+  // After Back or Forward, the question would be about something that the page no longer shows.
+  useLayoutEffect(() => addEventListener("popstate", () => dialog.current?.requestClose(), { signal: closing.signal }), []);
   const submit = async (form: HTMLFormElement): Promise<void> => {
     const data = new FormData(form);
     setBusy(true);
     setError(null);
     try {
-      outcome.value = { message: await run((name) => (data.get(name) as string | null) ?? "") };
+      outcome.value = { message: await run((name) => (data.get(name) as string | null) ?? "", closing.signal) };
       dialog.current?.close();
     } catch (thrown) {
       setError({ text: sentence(errorMessage(thrown)), isUnknown: thrown instanceof UnknownOutcome });
@@ -59,8 +65,9 @@ function Dialog({ title, body, verb, destructive = false, run }: Question) {
       ref={dialog}
       class="panel"
       aria-labelledby="question"
-      onCancel={(event) => isBusy && event.preventDefault()}
+      onCancel={(event) => staysOpen && event.preventDefault()}
       onClose={() => {
+        closing.abort();
         question.value = null;
       }}
     >
@@ -79,7 +86,7 @@ function Dialog({ title, body, verb, destructive = false, run }: Question) {
           </Notice>
         )}
         <div class="row">
-          <Button disabled={isBusy} onClick={() => dialog.current?.close()}>
+          <Button disabled={staysOpen} onClick={() => dialog.current?.close()}>
             Cancel
           </Button>
           <Button type="submit" variant={destructive ? "danger" : "primary"} aria-disabled={isBusy}>

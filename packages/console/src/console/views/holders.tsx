@@ -1,9 +1,9 @@
 /** Who holds what: locks and leaders with their queues, and leases. */
 import { Badge, Button, Empty, Panel } from "../../ui/components.js";
-import { act, type ContenderRow, type LeaseRow, type Listing, type LockRow, query } from "../api.js";
-import { brief, formatCount, formatDuration, formatName, NONE, plural, visible } from "../format.js";
+import { act, type ContenderRow, type Excerpt, type LeaseRow, type Listing, type LockRow, query } from "../api.js";
+import { brief, formatCount, formatDuration, formatKey, formatName, NONE, parseKey, plural, visible } from "../format.js";
 import { usePolled } from "../poll.js";
-import { linkTo, route } from "../state.js";
+import { canAct, linkTo, route } from "../state.js";
 import { ask } from "./confirm.js";
 import { type Column, emptyText, extent, LoadError, Pending, Search, Table } from "./table.js";
 
@@ -16,7 +16,7 @@ const KINDS: Readonly<Record<LockRow["kind"], string>> = {
 
 export function HoldersPage({ nowMs, actions }: { readonly nowMs: number; readonly actions: boolean }) {
   const filter = route.value.parameters.get("filter") ?? "";
-  const { data, error } = usePolled("holders", filter, () => query("holders", { filter }));
+  const { data, error } = usePolled("holders", filter, () => query("holders", { filter: parseKey(filter) }));
   const section = <Row,>(title: string, listing: Listing<Row> | undefined, table: TableOf<Row>, empty: string) => (
     <Panel title={title} aside={listing && <span class="muted">{extent(listing)}</span>} flush>
       {listing === undefined && <Pending error={error} />}
@@ -89,7 +89,9 @@ function Contenders({ listing: { rows, total }, nowMs, evictsFrom }: ContendersP
             lease: {formatDuration(leftMs)} left
           </a>{" "}
           {evictsFrom !== undefined && (
-            <Button onClick={() => askToRelease(evictsFrom, { value, token, lease, leftMs, owner })}>Release…</Button>
+            <Button disabled={!canAct.value} onClick={() => askToRelease(evictsFrom, { value, token, lease, leftMs, owner })}>
+              Release…
+            </Button>
           )}
         </li>
       ))}
@@ -122,6 +124,16 @@ const lockTable = (nowMs: number, actions: boolean): TableOf<LockRow> => ({
   ],
 });
 
+function KeyLink({ excerpt: { bytes, size } }: { readonly excerpt: Excerpt }) {
+  const isPartial = atob(bytes).length < size;
+  const prefix = formatKey(bytes, isPartial);
+  return (
+    <a class="mono" href={linkTo("keys", { prefix })}>
+      {isPartial ? `${prefix}…` : prefix}
+    </a>
+  );
+}
+
 const LEASES: TableOf<LeaseRow> = {
   keyOf: ({ id }) => id,
   columns: [
@@ -132,14 +144,7 @@ const LEASES: TableOf<LeaseRow> = {
     {
       title: "First key",
       kind: "text",
-      cell: ({ firstKey }) =>
-        firstKey === null ? (
-          NONE
-        ) : (
-          <a class="mono" href={linkTo("keys", { prefix: firstKey.replace(/…$/, "") })}>
-            {formatName(firstKey)}
-          </a>
-        ),
+      cell: ({ firstKey }) => (firstKey === null ? NONE : <KeyLink excerpt={firstKey} />),
     },
   ],
 };

@@ -1,9 +1,19 @@
 /** Scheduled jobs: whether each one ran, the history of one of them, and buttons to run and pause it. */
 import { Badge, Button, Empty, Panel, type Tone } from "../../ui/components.js";
 import { act, type GapRow, type HistoryRow, type JobRow, query, type RunRow } from "../api.js";
-import { brief, capitalized, formatCount, formatDuration, formatName, formatRelative, NONE, visible } from "../format.js";
+import {
+  brief,
+  capitalized,
+  formatCount,
+  formatDuration,
+  formatName,
+  formatRelative,
+  NONE,
+  parseName,
+  visible,
+} from "../format.js";
 import { usePolled } from "../poll.js";
-import { linkTo, route } from "../state.js";
+import { canAct, linkTo, route } from "../state.js";
 import { ask } from "./confirm.js";
 import { type Column, emptyText, extent, LoadError, Pending, Search, Table } from "./table.js";
 
@@ -27,7 +37,7 @@ export function JobsPage(props: Props) {
 
 function JobList({ nowMs }: Props) {
   const filter = route.value.parameters.get("filter") ?? "";
-  const { data, error } = usePolled("jobs", filter, () => query("jobs", { filter }));
+  const { data, error } = usePolled("jobs", filter, () => query("jobs", { filter: parseName(filter) }));
   const nameColumn: Column<JobRow> = {
     title: "Name",
     kind: "text",
@@ -58,8 +68,12 @@ function JobHistory({ name, nowMs, actions }: Props & { readonly name: string })
   const job = data?.job ?? null;
   const buttons = actions && job !== null && (
     <div class="row">
-      <Button onClick={() => askToPause(name, job.pausedAt === null)}>{job.pausedAt === null ? "Pause…" : "Resume…"}</Button>
-      <Button onClick={() => askToRun(job)}>Run now…</Button>
+      <Button disabled={!canAct.value} onClick={() => askToPause(name, job.pausedAt === null)}>
+        {job.pausedAt === null ? "Pause…" : "Resume…"}
+      </Button>
+      <Button disabled={!canAct.value} onClick={() => askToRun(job)}>
+        Run now…
+      </Button>
     </div>
   );
   return (
@@ -153,10 +167,14 @@ function jobColumns(nowMs: number): Column<JobRow>[] {
     { title: "Last success", cell: ({ lastSuccessAt }) => <When time={lastSuccessAt} nowMs={nowMs} /> },
     {
       title: "Next",
-      cell: ({ pausedAt, retryAt, nextTick, isLate }) => (
+      cell: ({ pausedAt, retryAt, nextTick, isLate, processes }) => (
         <>
-          {pausedAt === null ? <When time={retryAt ?? nextTick} nowMs={nowMs} /> : <Badge tone="warn">Paused</Badge>}{" "}
-          {pausedAt === null && retryAt !== null ? <Badge>Retry</Badge> : isLate && <Badge tone="warn">Overdue</Badge>}
+          {pausedAt === null ? (
+            <When time={processes === 0 ? null : (retryAt ?? nextTick)} nowMs={nowMs} />
+          ) : (
+            <Badge tone="warn">Paused</Badge>
+          )}{" "}
+          {pausedAt === null && retryAt !== null ? <Badge>Retry</Badge> : isLate && <Badge tone="warn">Late</Badge>}
         </>
       ),
     },

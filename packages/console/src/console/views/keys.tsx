@@ -1,5 +1,5 @@
 /** The key browser: one page of keys at a time, and the selected key with its history. */
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { Button, Empty, Fields, Notice, Panel } from "../../ui/components.js";
 import { type KeyHistory, type KeyPage, type KeyRow, type KeyVersion, query } from "../api.js";
 import {
@@ -10,9 +10,10 @@ import {
   formatKey,
   formatValue,
   NONE,
+  parseKey,
+  parseName,
   plural,
   sentence,
-  toBase64,
 } from "../format.js";
 import { refreshedAt, usePolled } from "../poll.js";
 import { canAct, route, setParameters, viewer } from "../state.js";
@@ -41,7 +42,7 @@ async function loadPage(
   const now = performance.now();
   const keepsCount =
     previous !== null && previous.count > MANY_KEYS && previous.countedAt > Math.max(now - RECOUNT_MS, refreshedAt);
-  const page = await query("keys", { prefix: toBase64(prefix), from, hidesOwn, through: keepsCount ? previous.next : null });
+  const page = await query("keys", { prefix: parseKey(prefix), from, hidesOwn, through: keepsCount ? previous.next : null });
   if (page.count === null && previous !== null) return { ...page, count: previous.count, countedAt: previous.countedAt };
   return { ...page, count: page.count ?? 0, countedAt: now };
 }
@@ -65,7 +66,7 @@ export function KeysPage({ actions }: { readonly actions: boolean }) {
   useEffect(() => setBackError(null), [from]);
   const goBack = (): void => {
     const { hash } = location;
-    query("previous-keys", { prefix: toBase64(prefix), from: from ?? "", hidesOwn }).then(
+    query("previous-keys", { prefix: parseKey(prefix), from: from ?? "", hidesOwn }).then(
       (previous) => location.hash === hash && setParameters({ from: previous }),
       (thrown: Error) => setBackError(thrown.message),
     );
@@ -74,7 +75,7 @@ export function KeysPage({ actions }: { readonly actions: boolean }) {
     <div class="row tools">
       <Search label="Key prefix" parameter="prefix" resets={{ from: null }} />
       {actions && (
-        <Button disabled={!canAct.value} onClick={() => askToCreate(prefix)}>
+        <Button disabled={!canAct.value} onClick={() => askToCreate(parseName(prefix))}>
           New key…
         </Button>
       )}
@@ -171,6 +172,7 @@ function KeyPanel({ name, actions }: { readonly name: string; readonly actions: 
   // On a narrow screen this panel replaces the list, and on a wide one it is fifty rows away for a keyboard.
   useEffect(() => heading.current?.focus(), []);
   const current = data?.versions[0];
+  const isEditable = useMemo(() => current !== undefined && editable(current.value.bytes) !== null, [current]);
   const close = (): void => {
     const opener = document.querySelector<HTMLElement>('.key-list [aria-pressed="true"]');
     setParameters({ key: null });
@@ -180,7 +182,7 @@ function KeyPanel({ name, actions }: { readonly name: string; readonly actions: 
     <div class="row">
       {actions && current !== undefined && (
         <>
-          <Button disabled={!canAct.value || editable(current.value.bytes) === null} onClick={() => askToEdit(name, current)}>
+          <Button disabled={!canAct.value || !isEditable} onClick={() => askToEdit(name, current)}>
             Edit…
           </Button>
           <Button variant="danger" disabled={!canAct.value} onClick={() => askToDelete(name, current)}>
@@ -206,7 +208,7 @@ function KeyPanel({ name, actions }: { readonly name: string; readonly actions: 
         {data !== null && current !== undefined && (
           <>
             <Value version={current} />
-            {actions && editable(current.value.bytes) === null && (
+            {actions && !isEditable && (
               <p class="muted">This value is binary or has mixed line endings, so it cannot be edited here.</p>
             )}
             <Fields

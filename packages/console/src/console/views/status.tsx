@@ -6,6 +6,7 @@ import { shortName } from "../nodes.js";
 import { endSession } from "../session.js";
 import { canAct, cluster, consoleAt, failure, linkTo } from "../state.js";
 import { askToDisarm } from "./actions.js";
+import { Advice } from "./advice.js";
 
 const MAX_LINKS = 5;
 const MAX_NAME_LENGTH = 60;
@@ -28,7 +29,7 @@ export function Findings({ findings }: { readonly findings: readonly Finding[] }
           )}
           {remedy !== undefined && (
             <p>
-              <b>What to do:</b> {remedy.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
+              <b>What to do:</b> <Advice text={remedy} />
             </p>
           )}
           {alarm !== undefined && canAct.value && <Button onClick={() => askToDisarm(alarm)}>Disarm…</Button>}

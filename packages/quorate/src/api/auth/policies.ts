@@ -201,7 +201,10 @@ const ROUTES: readonly (readonly [RegExp, Policy])[] = [
   // These read keys through the KV service, and omit whatever the caller may not read.
   [/^POST \/console\/api\/(keys|previous-keys|history|holders|jobs|job|job-problems)$/, local(keyUser)],
   [/^POST \/console\/api\/(cluster|member|process)$/, local(root)],
-  [/^POST \/console\/api\/(put|delete|run-job|pause-job|unlock|transfer|add-member|remove-member|disarm|backup)$/, cluster(root)],
+  [
+    /^POST \/console\/api\/(put|delete|run-job|pause-job|unlock|transfer|(add|promote|remove)-member|disarm|backup)$/,
+    cluster(root),
+  ],
 ];
 
 const BY_PATH: ReadonlyMap<string, Policy> = new Map(METHODS.map(([method, policy]) => [pathOf(method), policy]));

@@ -187,7 +187,8 @@ function memberOf(node: NodeStatus, id: bigint): MemberStatus {
  */
 function addressOf({ backend, warn }: Call, peerUrls: readonly string[]): string {
   const [text = "", ...more] = peerUrls;
-  const address = /^https?:\/\/([^/?#@]+)$/.exec(text)?.[1] ?? "";
+  // No host name has a comma or an equals sign. Those come from a pasted list of members, such as d=10.0.0.4:2380.
+  const address = /^https?:\/\/([^/?#@,=]+)$/.exec(text)?.[1] ?? "";
   if (more.length > 0 || parseAddress(address) === null)
     throw badUrls(`the peer address is "${text.replace(/^https?:\/\//, "")}": write a host and a port, such as 10.0.0.4:2380`);
   const mismatch = schemeMismatch(text, backend.peerTls, PEER_TLS_FLAGS);

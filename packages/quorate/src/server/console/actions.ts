@@ -8,7 +8,7 @@ import type { InnerCall } from "../../api/pipeline/inner-call.js";
 import { joined, send } from "../../api/pipeline/store-calls.js";
 import { Cluster } from "../../protocol/gen/cluster_pb.js";
 import { AlarmRequest_AlarmAction, Maintenance, SnapshotResponseSchema } from "../../protocol/gen/maintenance_pb.js";
-import { deleteOp, isAtRevision, putOp, type RequestOp } from "../../protocol/index.js";
+import { deleteOp, isAtRevision, putOp, type RequestOp, rangeOp } from "../../protocol/index.js";
 import { decode, pathOf } from "../../protocol/rpc.js";
 import { AlarmType } from "../../store/index.js";
 import { type CallContext, mappedError } from "../../transport/context.js";
@@ -48,8 +48,11 @@ export function deleteKey(call: InnerCall, edit: Edit): Promise<void> {
 }
 
 async function ifUnchanged(call: InnerCall, { key, modRevision }: Edit, operation: RequestOp): Promise<void> {
-  const { succeeded } = await txn(call, { compare: [isAtRevision(key, modRevision)], success: [operation] });
+  const failure = [rangeOp({ key, countOnly: true })];
+  const { succeeded, responses } = await txn(call, { compare: [isAtRevision(key, modRevision)], success: [operation], failure });
   if (succeeded) return;
+  if (responses[0]?.kind === "range" && responses[0].response.count === 0)
+    throw new GrpcError(GrpcCode.ABORTED, "the key no longer exists, so nothing was written");
   const cause = modRevision === 0 ? "the key already exists" : "the key has changed since you opened it";
   throw new GrpcError(GrpcCode.ABORTED, `${cause}, so nothing was written: review its current value and try again`);
 }
@@ -66,6 +69,10 @@ export async function addMember(
 ): Promise<void> {
   const url = address.includes("://") ? address : `${peerSchemeOf(peerTls)}://${address}`;
   await send(call, Cluster.method.memberAdd, { peerURLs: [url], isLearner: learner });
+}
+
+export async function promoteMember(call: InnerCall, id: bigint): Promise<void> {
+  await send(call, Cluster.method.memberPromote, { ID: id });
 }
 
 export async function removeMember(call: InnerCall, id: bigint): Promise<void> {

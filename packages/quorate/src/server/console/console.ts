@@ -104,7 +104,7 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
     query("history", z.object({ key: bytes, revision, known: revision.nullable() }), (request, call) =>
       readHistory(call, request),
     ),
-    query("holders", z.object({ filter: z.string().max(1000) }), ({ filter }, call, context) =>
+    query("holders", z.object({ filter: z.string().max(4000).pipe(bytes) }), ({ filter }, call, context) =>
       listHolders(backendNow(), call, readable(context), filter),
     ),
     query("jobs", z.object({ filter: z.string().max(1000) }), ({ filter }, call, context) =>
@@ -135,6 +135,7 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
     action("add-member", z.object({ address: z.string(), learner: z.boolean() }), (request, call) =>
       actions.addMember(backendNow(), call, request),
     ),
+    action("promote-member", z.object({ id: memberId }), ({ id }, call) => actions.promoteMember(call, id)),
     action("remove-member", z.object({ id: memberId }), ({ id }, call) => actions.removeMember(call, id)),
     action("disarm", z.object({ memberId, type: z.enum(["NOSPACE", "CORRUPT"]) }), (alarm, call) =>
       actions.disarm(call, alarm.memberId, alarm.type),

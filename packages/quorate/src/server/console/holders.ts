@@ -24,7 +24,7 @@ import { type KvMachine, type Lease, STEP_KEYS, type Steps, sorting } from "../.
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Readable } from "./readable.js";
 import { txn } from "./store-calls.js";
-import { shortened, text } from "./text.js";
+import { excerptOf, shortened, text } from "./text.js";
 import type { ContenderRow, Holders, LeaseRow, Listing, LockRow } from "./wire.js";
 
 const MAX_ROWS = 100;
@@ -42,11 +42,11 @@ interface Scan {
  * Lists the locks whose name contains `filter`, and the leases whose ID or keys do. A whole lease ID finds its locks.
  * Keys that the caller may not read affect neither the rows nor the totals.
  */
-export async function listHolders(backend: Backend, call: InnerCall, readable: Readable, filter: string): Promise<Holders> {
+export async function listHolders(backend: Backend, call: InnerCall, readable: Readable, filter: Uint8Array): Promise<Holders> {
   const leftMs = (lease: Lease): number => Math.round(backend.leases.leftMs(lease));
   const { begun, table } = await backend.node.read(
     (machine) => ({
-      begun: begin(scanning(machine, readable, keyFromBytes(Buffer.from(filter)), leftMs)),
+      begun: begin(scanning(machine, readable, keyFromBytes(filter), leftMs)),
       table: machine.leases,
     }),
     { consistency: "stale" },
@@ -135,7 +135,7 @@ function* scanning({ leases }: KvMachine, readable: Readable, filter: string, le
       queues.getOrInsert(name, []).push(key);
     }
     if (isVisible && (matchesId || firstKey !== null) && ++total <= MAX_ROWS) {
-      const shown = firstKey === null ? null : shortened(text(keyToBytes(firstKey)));
+      const shown = firstKey === null ? null : excerptOf(keyToBytes(firstKey));
       rows.push({ id, ttlSeconds: lease.ttl, leftMs: leftMs(lease), keyCount: lease.keyCount, firstKey: shown });
     }
     if (++visited % STEP_KEYS === 0) yield;

@@ -65,7 +65,7 @@ export async function listJobs(
     // A local read resolves without I/O, so many jobs would otherwise block the event loop.
     if (index % JOBS_PER_TURN === JOBS_PER_TURN - 1) await setImmediate();
     const job = await readJob(call, readable, name, false);
-    if (job !== null) rows.push(jobRowOf(job, standingOf(job, Date.now(), after)));
+    if (job !== null) rows.push(jobRowOf(job, standingOf(job, Date.now(), after), after));
   }
   return { rows, total: names.length > maxRows ? names.length : rows.length };
 }
@@ -73,7 +73,8 @@ export async function listJobs(
 /** Evaluating a pattern is slow, and a future tick cannot make a job late, so any future time can stand in for it. */
 async function loadPastTickAfter(): Promise<TickAfter> {
   const after = await loadTickAfter();
-  return (pattern, time) => (time > Date.now() ? time + 1 : after(pattern, time));
+  const now = Date.now();
+  return (pattern, time) => (time >= now ? time + 1 : after(pattern, time));
 }
 
 /** A job that has failed is not also listed as late. A pause hides neither. */
@@ -93,9 +94,10 @@ export async function findJobProblems(call: InnerCall, readable: Readable): Prom
 export async function describeJob(call: InnerCall, readable: Readable, name: string): Promise<JobDetails | null> {
   const job = await readJob(call, readable, name, true);
   if (job === null) return null;
-  const standing = standingOf(job, Date.now(), await loadTickAfter());
+  const after = await loadTickAfter();
+  const standing = standingOf(job, Date.now(), after);
   const runs = standing.runs.map(({ run, gaps }) => ({ ...runRowOf(run), gaps: gaps.map(gapRowOf) }));
-  return { ...jobRowOf(job, standing), gaps: standing.gaps.map(gapRowOf), runs };
+  return { ...jobRowOf(job, standing, after), gaps: standing.gaps.map(gapRowOf), runs };
 }
 
 export async function setPaused(call: InnerCall, readable: Readable, name: string, isPaused: boolean): Promise<void> {
@@ -174,9 +176,9 @@ async function readJob(call: InnerCall, readable: Readable, name: string, withHi
   return storedJobIn(name, found, text);
 }
 
-function jobRowOf(job: StoredJob, { dueAt, isLate, hasFailed }: Standing): JobRow {
-  const { name, cron, timeZone, record, totals, processes, pause, lastSuccessAt, retryAt } = job;
-  const nextTick = record === null ? totals?.dueAt : record.nextTick;
+function jobRowOf(job: StoredJob, { dueAt, isLate, hasFailed }: Standing, after: TickAfter): JobRow {
+  const { name, cron, timeZone, record, processes, pause, lastSuccessAt, retryAt } = job;
+  const nextTick = after(job, Date.now()) ?? null;
   return {
     name,
     cron: shortened(cron),
@@ -185,7 +187,7 @@ function jobRowOf(job: StoredJob, { dueAt, isLate, hasFailed }: Standing): JobRo
     lastRun: record === null ? null : runRowOf(record),
     lastSuccessAt,
     retryAt,
-    nextTick: typeof nextTick === "string" ? nextTick : null,
+    nextTick: nextTick === null ? null : new Date(nextTick).toISOString(),
     dueAt: dueAt === null ? null : new Date(dueAt).toISOString(),
     isLate,
     hasFailed,

@@ -6,6 +6,7 @@ import { keyRange } from "../../store/index.js";
 import { GrpcError } from "../../transport/grpc/status.js";
 import { intersect, type Readable } from "./readable.js";
 import { prefixRange, range, readableRange } from "./store-calls.js";
+import { excerptOf } from "./text.js";
 import type { KeyHistory, KeyPage, KeyRow, KeyVersion } from "./wire.js";
 
 const OWN_PREFIX = "_quorate/";
@@ -105,6 +106,6 @@ function versionOf({ version, createRevision, modRevision, lease, value }: KeyVa
     createRevision,
     modRevision,
     lease: lease === 0n ? null : lease.toString(16),
-    value: { bytes: value.subarray(0, maxBytes).toBase64(), size: value.length },
+    value: excerptOf(value, maxBytes),
   };
 }

@@ -131,7 +131,7 @@ export interface ClusterState {
   readonly processes: readonly DevProcess[] | null;
 }
 
-/** The first bytes of a value, and its full size. */
+/** The first bytes of a key or a value, and its full size. */
 export interface Excerpt {
   readonly bytes: string;
   readonly size: number;
@@ -188,7 +188,7 @@ export interface LeaseRow {
   readonly ttlSeconds: number;
   readonly leftMs: number;
   readonly keyCount: number;
-  readonly firstKey: string | null;
+  readonly firstKey: Excerpt | null;
 }
 
 /** One attempt of a job. */
@@ -224,7 +224,7 @@ export interface JobRow {
   readonly lastRun: RunRow | null;
   readonly lastSuccessAt: string | null;
   readonly retryAt: string | null;
-  /** The tick after the last run, or the job's first tick. */
+  /** The first tick from now on, even if the job is paused. */
   readonly nextTick: string | null;
   /** The first tick that no success has covered. */
   readonly dueAt: string | null;
@@ -274,6 +274,7 @@ export interface Queries {
   "previous-keys": [{ prefix: string; from: string; hidesOwn?: boolean | undefined }, string | null];
   /** Starts at `revision`, or at the current one for 0. The response is null if the key's `modRevision` is still `known`. */
   history: [{ key: string; revision: number; known: number | null }, KeyHistory | null];
+  /** `filter` is base64, because it is matched against keys. */
   holders: [{ filter: string }, Holders];
   jobs: [{ filter: string }, Listing<JobRow>];
   "job-problems": [Record<string, never>, JobProblems];
@@ -292,6 +293,7 @@ export interface Actions {
   unlock: { lease: string; token: number };
   transfer: { name: string };
   "add-member": { address: string; learner: boolean };
+  "promote-member": { id: string };
   "remove-member": { id: string };
   disarm: StoreAlarm;
   process: { action: ProcessAction; name: string };

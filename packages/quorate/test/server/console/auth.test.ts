@@ -28,6 +28,7 @@ const FOR_ROOT: Record<Exclude<keyof Queries | keyof Actions, keyof typeof FOR_U
   "run-job": { name: "app/job", tick: null },
   transfer: { name: "m0" },
   "add-member": { address: "127.0.0.1:1", learner: true },
+  "promote-member": { id: "1" },
   "remove-member": { id: "1" },
   disarm: { memberId: "1", type: "NOSPACE" },
   process: { action: "kill", name: "m0" },
@@ -91,7 +92,7 @@ test("a user sees only the keys, locks, leases and jobs that they may read", asy
 
   expect(await app.query("holders", { filter: "" })).toMatchObject({
     locks: { total: 1, rows: [{ name: "app/lock" }] },
-    leases: { total: 1, rows: [{ firstKey: expect.stringMatching(/^app\/lock\//) }] },
+    leases: { total: 1, rows: [{ firstKey: { bytes: expect.stringMatching(`^${base64("app/lock/")}`) } }] },
   });
   expect(await app.query("jobs", { filter: "" })).toMatchObject({ total: 1, rows: [{ name: "app/job" }] });
   expect([await app.query("job", { name: "app/job" }), await app.query("job", { name: "hidden" })]).toMatchObject([
@@ -99,7 +100,7 @@ test("a user sees only the keys, locks, leases and jobs that they may read", asy
     null,
   ]);
   const nothing = { rows: [], total: 0 };
-  expect(await app.query("holders", { filter: "hidden" })).toEqual({ locks: nothing, leases: nothing });
+  expect(await app.query("holders", { filter: base64("hidden") })).toEqual({ locks: nothing, leases: nothing });
   expect(await root.query("holders", { filter: "" })).toMatchObject({
     locks: { total: 2 },
     leases: { total: 4 },

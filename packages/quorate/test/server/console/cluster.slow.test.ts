@@ -87,6 +87,7 @@ test("a refused change of members has a reason and a remedy, and a write that ma
   const refused = async (name: string, request: object, text: RegExp): Promise<void> =>
     expect(await post(portOf(a), name, request)).toMatchObject({ status: 400, text: expect.stringMatching(text) });
   await refused("add-member", { address: "nowhere", learner: false }, /is "nowhere": write a host and a port/);
+  await refused("add-member", { address: "d=127.0.0.1:1", learner: false }, /is "d=127.0.0.1:1": write a host and a port/);
   await refused("add-member", { address: "https://127.0.0.1:1", learner: false }, /asks for TLS/);
   await refused("add-member", { address: members[1]?.address, learner: false }, /already has the address 127.*: choose another/);
   await refused("remove-member", { id: "1" }, /already been removed/);

@@ -76,6 +76,8 @@ test("an edit keeps the lease, and never overwrites another client's write", asy
   expect(await post(port, "delete", edit)).toMatchObject(conflict);
   expect(await store.get("k")).toBe("new");
   await lease.release();
+  const gone = { status: 409, text: expect.stringContaining("the key no longer exists") };
+  for (const action of ["put", "delete"]) expect(await post(port, action, edit)).toMatchObject(gone);
   expect(await store.get("k")).toBeUndefined();
 });
 
@@ -85,7 +87,7 @@ test("locks are listed with their holders and waiters, in order", async () => {
   const waiting = store.lock("deploy");
   await Promise.all([store.semaphore("up/loads", 3), store.semaphore("up/loads", 3)]);
   await store.put("session/1", "not a lock", { lease: await store.lease() });
-  const list = (filter = "") => query(port, "holders", { filter });
+  const list = (filter = "") => query(port, "holders", { filter: base64(filter) });
   await until(
     async () => (await list()).locks.rows[0]?.waiters.total === 1,
     () => "the waiter",
@@ -98,7 +100,7 @@ test("locks are listed with their holders and waiters, in order", async () => {
       { kind: "semaphore", name: "up/loads", holders: { total: 2 }, waiters: { total: 0 } },
     ],
   });
-  expect(leases.rows).toContainEqual(expect.objectContaining({ firstKey: "session/1", keyCount: 1 }));
+  expect(leases.rows).toContainEqual(expect.objectContaining({ firstKey: { bytes: base64("session/1"), size: 9 }, keyCount: 1 }));
   const waiter = present(locks.rows[0]?.waiters.rows[0], "waiter");
   expect(await list(waiter.lease)).toMatchObject({
     locks: { rows: [{ holders: { rows: [{ token: held.token }] } }] },
@@ -191,6 +193,19 @@ test("failed and late jobs are found even while paused, and a job can be paused 
   });
   await post(port, "pause-job", { name: "fine", isPaused: false });
   expect(await store.resumeJob("fine")).toBe(false);
+});
+
+test("the next tick follows the present, not the last run", async () => {
+  const { port, store } = await open();
+  const tick = "2020-01-01T00:00:00.000Z";
+  const run = { cron: "0 0 0 1 1 * 2020,2021,2999", timeZone: "UTC", tick, nextTick: "2021-01-01T00:00:00.000Z", runner: "w 1" };
+  await store.put(
+    `${JOBS_PREFIX}a`,
+    JSON.stringify({ ...run, lease: "a1", state: "succeeded", startedAt: tick, finishedAt: tick }),
+  );
+  const expected = { nextTick: "2999-01-01T00:00:00.000Z", dueAt: run.nextTick };
+  expect(await query(port, "job", { name: "a" })).toMatchObject(expected);
+  expect((await query(port, "jobs", { filter: "" })).rows).toMatchObject([expected]);
 });
 
 test("releasing a lock evicts only the holder with that token", async () => {

@@ -103,6 +103,7 @@ test("an interceptor sees the console's inner calls, with the caller of the HTTP
     ["put", PUT, "KV/Txn"],
     ["delete", PUT, "KV/Txn"],
     ["add-member", { address: "127.0.0.1:1", learner: true }, "Cluster/MemberAdd"],
+    ["promote-member", { id: "1" }, "Cluster/MemberPromote"],
     ["remove-member", { id: "1" }, "Cluster/MemberRemove"],
     ["disarm", { memberId: "0", type: "NOSPACE" }, "Maintenance/Alarm"],
     ["backup", {}, "Maintenance/Snapshot"],
