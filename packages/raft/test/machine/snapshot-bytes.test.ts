@@ -91,7 +91,6 @@ test("a library that gives arrays a toJSON does not change the records", () => {
   const expected = recordsOf(defaultCodec, 0, false).slice(1);
   const tree = new StateTree(stateOf(0), true);
   change(tree, 0);
-  // oxlint-disable-next-line no-extend-native -- this imitates such a library
   Object.defineProperty(Array.prototype, "toJSON", { value: () => "array", configurable: true });
   onTestFinished(() => void Reflect.deleteProperty(Array.prototype, "toJSON"));
   const records = [...stateRecords(defaultCodec, tree.capture(), false)].slice(1);
