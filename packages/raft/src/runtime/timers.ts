@@ -11,6 +11,9 @@
 import type { Micros } from "../core/types.js";
 import type { Clock, TimerHandle } from "./ports.js";
 
+/** Any work that holds the thread yields after this time, so that timers, sockets and the application still run. */
+export const SLICE_MICROS = 10_000;
+
 /** What is needed in order to run later: a clock, or the passes of a host. */
 export type Scheduler = Pick<Clock, "clearTimer" | "setImmediate" | "setTimer">;
 

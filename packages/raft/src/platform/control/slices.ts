@@ -1,7 +1,7 @@
 /** Keeps a call that describes thousands of groups from blocking their host. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { SLICE_MICROS } from "../../runtime/group/shared/time-slices.js";
 import type { Clock } from "../../runtime/ports.js";
+import { SLICE_MICROS } from "../../runtime/timers.js";
 
 export async function inSlices<Item, Result>(
   clock: Clock,

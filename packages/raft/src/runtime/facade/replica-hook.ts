@@ -2,11 +2,10 @@
 import type { RaftNode } from "../api/node.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
-import { SLICE_MICROS } from "../group/shared/time-slices.js";
 import type { GroupHost } from "../host/group-host.js";
 import { contextsOf } from "../ports.js";
 import { asError } from "../task.js";
-import { type Timer, Timers } from "../timers.js";
+import { SLICE_MICROS, type Timer, Timers } from "../timers.js";
 
 export interface HookParts<Machine extends StateMachine> {
   readonly host: GroupHost<Machine>;

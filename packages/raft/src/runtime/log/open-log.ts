@@ -5,9 +5,9 @@
  */
 import type { PersistBatch } from "../../core/output.js";
 import { EMPTY_BYTES, type LogItem, type LogPosition, NO_POSITION } from "../../core/types.js";
-import { SLICE_MICROS } from "../group/shared/time-slices.js";
 import type { Disk } from "../ports.js";
 import { perform, type Task } from "../task.js";
+import { SLICE_MICROS } from "../timers.js";
 import type { GroupWrite } from "./batch.js";
 import { nameSegments, readLogFolder, type SegmentFile } from "./commit-file.js";
 import type { RecoveredGroup } from "./group-log.js";

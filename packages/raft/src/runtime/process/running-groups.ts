@@ -8,10 +8,9 @@
 import type { Raft } from "../../core/raft.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
-import { SLICE_MICROS } from "../group/shared/time-slices.js";
 import { GROUP } from "../log/group-log.js";
 import type { Clock } from "../ports.js";
-import { type Timer, Timers } from "../timers.js";
+import { SLICE_MICROS, type Timer, Timers } from "../timers.js";
 
 /** Beyond this, a group gets its news at once, so that a peer that keeps reconnecting cannot grow the queues. */
 const MAX_PENDING_NEWS = 16;

@@ -13,9 +13,9 @@ import { executorOf, malformedEntry, type WithExecutor } from "../../api/executo
 import { countSlots, Slots } from "../../api/slots.js";
 import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../../api/state-machine.js";
 import { type AsyncScope, type Clock, contextsOf } from "../../ports.js";
+import { SLICE_MICROS } from "../../timers.js";
 import { type AppliedSlots, type SessionReply, type SessionStep, SessionTable } from "../session-table/table.js";
 import { freezeSessions } from "../session-table/table-codec.js";
-import { SLICE_MICROS } from "../shared/time-slices.js";
 import { standInFor } from "./dropped-machine.js";
 import { type CheckpointOwner, changedRecords, recordsOf } from "./durable-machine.js";
 import { checkChunk, checkIterable, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";

@@ -10,7 +10,7 @@ import type { Micros, Term } from "../../../core/types.js";
 import type { MigrationListener } from "../../api/executor.js";
 import type { NodeEvent } from "../../api/node.js";
 import type { Clock } from "../../ports.js";
-import { SLICE_MICROS } from "../shared/time-slices.js";
+import { SLICE_MICROS } from "../../timers.js";
 
 const MAX_INTERRUPTIONS = 2;
 

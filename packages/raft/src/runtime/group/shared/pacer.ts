@@ -10,8 +10,8 @@
  */
 import type { Micros } from "../../../core/types.js";
 import type { Clock, Random } from "../../ports.js";
+import { SLICE_MICROS } from "../../timers.js";
 import type { TurnScheduler } from "./passes.js";
-import { SLICE_MICROS } from "./time-slices.js";
 
 /** Each campaign or wake-up causes about twenty more turns, so a busy event loop slows them down by itself. */
 const STARTS_PER_TURN = 8;

@@ -7,8 +7,7 @@
  */
 import type { Micros } from "../../../core/types.js";
 import type { Clock, TimerHandle } from "../../ports.js";
-import type { Scheduler } from "../../timers.js";
-import { SLICE_MICROS } from "./time-slices.js";
+import { type Scheduler, SLICE_MICROS } from "../../timers.js";
 
 /** What a driver needs in order to run later. */
 export type TurnScheduler = Scheduler;

@@ -16,10 +16,8 @@ import type { Micros } from "../../../core/types.js";
 import type { NodeOptions } from "../../api/options.js";
 import { NO_LIMIT, type Overrun, type Stopwatch, type TimeLimit } from "../../api/time-limit.js";
 import type { Clock } from "../../ports.js";
+import { SLICE_MICROS } from "../../timers.js";
 import { SliceStopwatch } from "./stopwatch.js";
-
-/** Any work that holds the thread yields after this time, so that timers, sockets and the application still run. */
-export const SLICE_MICROS = 10_000;
 
 /** A time limit whose default has been filled in. */
 export interface SliceLimit extends TimeLimit {
