@@ -26,7 +26,7 @@ export type ErrorReason =
   | "groupNotFound"
   /** No group or object can be created until an operator adds hosts, removes groups or raises `maxGroups`. */
   | "clusterFull"
-  /** The leader runs release 0.14.0, and does not accept a `key` yet. Finish the upgrade. */
+  /** A member runs release 0.14.0, and lacks a feature that the call needs. Finish the upgrade. */
   | "upgradePending"
   /** A backup or a restore could not handle some groups. `value` lists them all, each with its `name` and `reason`. */
   | "groupsFailed"

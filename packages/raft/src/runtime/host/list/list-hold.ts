@@ -4,6 +4,7 @@
  * so its outcome tells whether the hold has lasted throughout.
  *
  * Commands: kind u8 (20 hold) and the owner as text, or kind u8 (21 renew, 22 release) and the ID u64. They need peer protocol 16.
+ * A snapshot has the hold in a section of kind 20: its ID u64, its owner as text, and the index of its latest renewal u64.
  */
 import { type ByteReader, ByteWriter } from "../../../core/bytes.js";
 import type { Index, MemberId } from "../../../core/types.js";

@@ -9,8 +9,12 @@
  * 4. While the restore of a whole backup is open, only its owner can add groups. The list records which of them it has published, so a
  *    repetition skips those even if they have been removed since. Opening it again makes another host its owner.
  *
- * The commands are the structs below, after their kind u8. A snapshot has a section for each reservation, and one each for the open
- * and the finished restore.
+ * Commands, after their kind u8: 11 has an `Opening`, 12 the manifest's checksum, 13 nothing, 14 a `Claim` and the group's
+ * record, 15 a group u32, and 16 a u32 for each group.
+ *
+ * Snapshot sections: 11 has the checksum of the last finished restore, a flag followed by the `Opening` of the open one, and the
+ * position u32 of each group that is done. 12 has the position of each group that the last finished restore has published. 14 has
+ * one reservation's claim, a flag for whether it is published, and its number u32 and record.
  */
 import { type ByteReader, ByteWriter, DecodeError } from "../../../core/bytes.js";
 import type { Index, MemberId } from "../../../core/types.js";
