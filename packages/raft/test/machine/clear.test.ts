@@ -28,6 +28,20 @@ test("clearing takes one short entry, although the keys exceed maxEntryBytes", a
   expect(machine.read((state) => state)).toEqual({ map: new Map([["key7", { n: -7 }]]), lists: [0, new Set(), 2] });
 });
 
+test("a command that clears a map is still told which value exceeds maxEntryBytes", async () => {
+  const definition = defineMachine({
+    version: 1,
+    initial: { map: rows(2), text: "" },
+    commands: {
+      archive(state) {
+        state.map.clear();
+        state.text = "x".repeat(100_000);
+      },
+    },
+  });
+  await expect(new LocalLeader(definition).client.archive()).rejects.toThrow(/state\.text takes \d+ bytes, so store it in/);
+});
+
 /** Works on one of the maps, with iterators and values that outlive a `clear`. Returns everything that it observed. */
 function run(state: Rows | { list: Rows[] }, seed: number): string {
   const random = new SeededRandom(seed);

@@ -48,7 +48,8 @@ function describeLargest({ codec, root }: Origin, changes: readonly Change[]): s
     [path, bytes] = [pathTo(path, kindOf(container), key), largest[1]];
     container = memberIn(container, key) as object;
   }
-  const own = inside.find(({ change }) => change.path.length === depth)?.change;
+  // A container's own change comes after those that replace its cleared members.
+  const own = inside.findLast(({ change }) => change.path.length === depth)?.change;
   // The members of a set have no path.
   if (own !== undefined && kindOf(container) !== "set")
     for (const member of own.members) {
