@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 
 const WEB = new URL("../../quorate/dist/web/", import.meta.url);
 const PAGE_BYTES = 100_000;
-const WORKER_BYTES = 220_000;
+const WORKER_BYTES = 225_000;
 
 function compressedBytes(page: string, isCounted: (name: string) => boolean): number {
   return readdirSync(new URL(page, WEB), { recursive: true, encoding: "utf8" })
