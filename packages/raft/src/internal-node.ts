@@ -12,6 +12,7 @@ export { checkLeaderless, finishRecovery, planRecoveryInPlace, prepareRecovery }
 export { checkBackupTarget } from "./platform/disk/paths.js";
 export { describeEvent, type EventLine } from "./platform/log/event-lines.js";
 export { EventLog } from "./platform/log/event-log.js";
+export { WarningLimiter } from "./platform/log/warning-limiter.js";
 export { openReplica, validateReplicaOptions } from "./replica.js";
 export { hazardsOf, reclaimSpace } from "./runtime/facade/node-api.js";
 export { decodeSessionEntry } from "./runtime/group/session-table/request.js";

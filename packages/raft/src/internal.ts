@@ -26,7 +26,6 @@ export { isDirectoryLocked, lockDirectory } from "./platform/disk/directory-lock
 export { emitWarning, WARNING_NAME } from "./platform/log/process-warning.js";
 export { RepeatedWarnings } from "./platform/log/repeated-warnings.js";
 export { roleWord } from "./platform/log/role-word.js";
-export { WarningLimiter } from "./platform/log/warning-limiter.js";
 export { bound, capture, detached, emptyContextReady, isOwnScope } from "./platform/process/async-context.js";
 export { timersStayFrozen, waitInRealTime } from "./platform/process/fake-timers.js";
 export { freeBuffer } from "./platform/process/free-buffer.js";

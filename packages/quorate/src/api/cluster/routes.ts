@@ -1,5 +1,5 @@
 /** etcdserverpb.Cluster. */
-import { WarningLimiter } from "@quorate/raft/internal";
+import { WarningLimiter } from "@quorate/raft/internal/node";
 import { Cluster } from "../../protocol/gen/cluster_pb.js";
 import type { CallContext } from "../../transport/context.js";
 import type { Backend } from "../backend.js";

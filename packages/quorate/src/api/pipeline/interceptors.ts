@@ -1,6 +1,6 @@
 /** The checks and error handling that apply to all services. */
 import { inspect } from "node:util";
-import { WarningLimiter } from "@quorate/raft/internal";
+import { WarningLimiter } from "@quorate/raft/internal/node";
 import { type CallContext, metadataValue } from "../../transport/context.js";
 import type { StreamCall, StreamHandler } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";

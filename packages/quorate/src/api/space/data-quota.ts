@@ -6,7 +6,7 @@
  * Each member checks its own size and quota. Applying a command never depends on either.
  */
 import type { RaftNode } from "@quorate/raft";
-import { WarningLimiter } from "@quorate/raft/internal";
+import { WarningLimiter } from "@quorate/raft/internal/node";
 import { encodeCompactionRequest, NO_SPACE } from "../../protocol/index.js";
 import { alarmCommand, commandOnBehalfOf, encodeCommand, type KvMachine, SYSTEM } from "../../store/index.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";

@@ -1,11 +1,15 @@
 /** Opens what a `Connection` describes: the client ports of a cluster, or the local socket in a data directory. */
 import type { Socket } from "node:net";
 import { CallError, type Channel, clientCredentials, Endpoint, RemoteChannel, withLogin } from "../../client/index.js";
-import { attach } from "../../embedded/attach.js";
 import type { SocketName } from "../../embedded/local-socket.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import type { Connection } from "./connection.js";
 import { MemberClient } from "./member-client.js";
+
+/** Loaded on first use, because it needs an HTTP client. */
+async function attach(directory: string, name: SocketName): Promise<Socket> {
+  return await (await import("../../embedded/attach.js")).attach(directory, name);
+}
 
 /** A channel for `Calls` or a `Store`. It follows the cluster across failovers, and a shared directory across takeovers. */
 export async function openChannel({ endpoints, directory, tls, auth }: Connection, exitCode?: ExitCode): Promise<Channel> {

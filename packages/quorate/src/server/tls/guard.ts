@@ -1,13 +1,7 @@
 /** Decides who may use the client port. A rejected caller is logged, and is told why if that is safe (refusal.ts). */
 import type { Socket } from "node:net";
-import {
-  invalidOption,
-  NO_CERTIFICATE,
-  TLS_FIRST_BYTE,
-  TlsAcceptor,
-  type TlsCredentials,
-  WarningLimiter,
-} from "@quorate/raft/internal";
+import { invalidOption, NO_CERTIFICATE, TLS_FIRST_BYTE, TlsAcceptor, type TlsCredentials } from "@quorate/raft/internal";
+import { WarningLimiter } from "@quorate/raft/internal/node";
 import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { PortGuard, Protocol } from "../../transport/port/client-port.js";

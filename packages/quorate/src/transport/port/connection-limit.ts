@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
-import { WarningLimiter } from "@quorate/raft/internal";
+import { WarningLimiter } from "@quorate/raft/internal/node";
 
 /** How many connections may be open beyond the limit. */
 export const RESERVED_CONNECTIONS = 64;

@@ -32,7 +32,8 @@ function numberCodes(): HuffmanCode[] {
   let next = 0;
   for (let length = 1; length <= MAX_CODE_BITS; length++) {
     next *= 2;
-    for (const [symbol, each] of CODE_LENGTHS.entries()) if (each === length) codes[symbol] = { bits: next++, length };
+    for (let symbol = CODE_LENGTHS.indexOf(length); symbol !== -1; symbol = CODE_LENGTHS.indexOf(length, symbol + 1))
+      codes[symbol] = { bits: next++, length };
   }
   return codes;
 }
