@@ -7,7 +7,8 @@ import { DAY_MS } from "../api/node-call-options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { GROUP } from "../log/group-log.js";
 import { REMEDY } from "../log/remedy.js";
-import { asError, runTask, type Task } from "../task.js";
+import { asError, perform, runTask, type Task } from "../task.js";
+import type { ProcessServices } from "./context.js";
 import type { Lifecycle } from "./lifecycle.js";
 import { notExecuted } from "./outcomes.js";
 import { type RequestTarget, submitRead } from "./requests.js";
@@ -16,8 +17,11 @@ import { canLeadAlone, type StartedGroup } from "./start-group.js";
 import type { LoadedState, StateLoader } from "./state-loader.js";
 import type { NodeStorage, StoredGroup } from "./storage.js";
 
+const LONG_LOG_ENTRIES = 1000;
+
 interface OpeningGroup<Machine extends StateMachine> extends DirectoryUser {
-  readonly hostProcess: DirectoryUser["hostProcess"] & { storageOf(group: StoredGroup): Task<NodeStorage> };
+  readonly hostProcess: DirectoryUser["hostProcess"] &
+    Pick<ProcessServices, "background"> & { storageOf(group: StoredGroup): Task<NodeStorage> };
   readonly loader: StateLoader<Machine>;
   readonly running: StartedGroup<Machine> | null;
   storage: NodeStorage | null;
@@ -50,6 +54,9 @@ function* load<Machine extends StateMachine>(group: OpeningGroup<Machine>): Task
   group.storage = yield* group.hostProcess.storageOf(group.loader);
   const loaded = yield* group.loader.load(group.storage);
   yield* group.storage.files.recordKind(loaded.machine.durable !== undefined);
+  // Starting checks every entry, and all groups of a host finish loading in the same turn.
+  if (loaded.recovered.entries.length >= LONG_LOG_ENTRIES)
+    yield* perform((done) => group.hostProcess.background.setImmediate(() => done(null)));
   return loaded;
 }
 

@@ -10,7 +10,7 @@
  * stored twice).
  */
 import { matchAcrossCopies } from "../../core/error-identity.js";
-import type { HardState, Index, LogItem, LogPosition, Term } from "../../core/types.js";
+import type { Entry, HardState, Index, LogItem, LogPosition, Term } from "../../core/types.js";
 import { isFromScratch, type ReadBatch } from "./batch.js";
 import { addRuns, type EntryRuns } from "./entry-runs.js";
 import type { Segment } from "./full-segments.js";
@@ -246,7 +246,7 @@ type StoredLog = Pick<ReplayedGroup, "hardState" | "start" | "broken"> & { reado
 /** The log with which a group starts. If any of it was lost, the member is recovering, and does not vote until it is repaired. */
 export function recoveredFrom({ hardState, start, entries, broken }: StoredLog): RecoveredGroup {
   const firstLost = entries.findIndex(({ type }) => type === "lost");
-  const whole = (firstLost === -1 ? entries : entries.slice(0, firstLost)).filter((item) => item.type !== "lost");
+  const whole = entries.slice(0, firstLost === -1 ? entries.length : firstLost) as Entry[];
   if (firstLost === -1 && !broken && hardState.recovering !== true) return { hardState, start, entries: whole };
   const remaining = firstLost === -1 || broken ? null : entries.slice(firstLost);
   // The stored commit index refers to the old log. It must not mark the entries that replace the lost ones as committed.
