@@ -10,6 +10,7 @@
 import { type Linked, LinkedList } from "../../runtime/linked-list.js";
 import type { MachineCodec } from "../values/codec.js";
 import type { Cell } from "../versioned/cell.js";
+import type { TimerQueue } from "../versioned/timer-queue.js";
 import { offsetOf, type Page, Pages } from "./pages.js";
 import {
   checkedLengthAt,
@@ -43,6 +44,8 @@ export class Unpacked implements Linked<Unpacked> {
   weight = 0;
   /** The leader need not look for due timers in it before this time. */
   wakeAt = 0;
+  /** The leader's. In a WeakMap, the queues of a million objects that come and go would make each garbage collection long. */
+  timerQueue: TimerQueue | null = null;
   previous: Unpacked | null = null;
   next: Unpacked | null = null;
 

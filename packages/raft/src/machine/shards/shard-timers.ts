@@ -2,7 +2,6 @@
  * Fires the timers of a shard's objects. A packed timer takes no heap: each page and each cell has a local *wake time*, before which none
  * of its timers needs attention. A *pass* takes the cells and pages that are due in turn, and unpacks only the objects that are due.
  */
-import type { Cell } from "../versioned/cell.js";
 import type { CommandBatch } from "../versioned/command-batch.js";
 import type { StagedCell } from "../versioned/staged-cell.js";
 import { retryAt, TimerQueue } from "../versioned/timer-queue.js";
@@ -25,7 +24,6 @@ export interface TimerParts {
 export class ShardTimers {
   readonly #objects: ObjectStore;
   readonly #parts: TimerParts;
-  #queues = new WeakMap<Cell, TimerQueue>();
   /** What is left of the pass, last first: objects, and pages by their first names. */
   #dueObjects: string[] = [];
   #duePages: string[] = [];
@@ -42,9 +40,8 @@ export class ShardTimers {
   reset(): void {
     const objects = this.#objects;
     for (const page of objects.pages.all) page.wakeAt = 0;
-    for (const unpacked of objects.unpacked.values()) unpacked.wakeAt = 0;
+    for (const unpacked of objects.unpacked.values()) [unpacked.wakeAt, unpacked.timerQueue] = [0, null];
     objects.wakeAt = 0;
-    this.#queues = new WeakMap();
     [this.#dueObjects, this.#duePages] = [[], []];
   }
 
@@ -108,9 +105,11 @@ export class ShardTimers {
   }
 
   /** Returns the cell's next wake time. */
-  #fire(batch: CommandBatch, { cell }: Unpacked, now: number): number {
+  #fire(batch: CommandBatch, unpacked: Unpacked, now: number): number {
+    const { cell } = unpacked;
     if (cell.timers.items.size === 0) return Number.POSITIVE_INFINITY;
-    const queue = this.#queues.getOrInsertComputed(cell, () => new TimerQueue(cell.timers));
+    unpacked.timerQueue ??= new TimerQueue(cell.timers);
+    const queue = unpacked.timerQueue;
     const dueAt = queue.refresh(now);
     if (dueAt > now) return dueAt;
     const staged = batch.pipeline.stagedOf(cell.name);
