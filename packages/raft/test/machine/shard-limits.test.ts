@@ -141,6 +141,34 @@ test("a migration that emits events waits for their handlers, also if timers are
   expect([handled, shard.status().objects?.unmigrated]).toEqual([COUNT, 0]);
 });
 
+test("a backlog gets half of the time, and less while its slices start late", () => {
+  const first = fileOf();
+  const old = first.leaderOf(first.shardOf(MIB)());
+  old.run(upTo(100).map((name) => first.call(name, "touch")));
+  let now = 0;
+  const shared = new TimeSlices({ now: () => 1000 * now } as Clock, { heartbeatIntervalMs: 100, electionTimeoutMs: 1000 });
+  const { definition, shardOf } = fileOf({ version: 2, migrations: { 2: () => undefined } });
+  const local = new LocalLeader(definition, restored(shardOf(MIB), old.machine), {
+    allReadFormat4: () => true,
+    now: () => now,
+    slices: {
+      run(_limit, step) {
+        for (let left = 3; left > 0 && step(NO_LIMIT);) left -= 1;
+        now += 10;
+        return null;
+      },
+      pauseMs: (workedMs, lateMs) => shared.pauseAfter(1000 * workedMs, 1000 * lateMs) / 1000,
+    },
+  });
+  const pauseAfterDelay = (lateMs: number): number => {
+    now += local.settle().leader.idleMs() + lateMs;
+    return local.settle().leader.idleMs();
+  };
+  // By then, the version has risen, and the timers have had their pass.
+  for (let slice = 0; slice < 10; slice += 1) pauseAfterDelay(0);
+  expect([0, 20, 120, 60_000, 0].map(pauseAfterDelay)).toEqual([10, 10, 110, 1010, 10]);
+});
+
 test("a large object is migrated without pauses, which the backlogs need not make up for", () => {
   const initial = { text: "", touches: 0, rows: upTo(20_000) };
   const first = fileOf({ initial });
@@ -160,7 +188,7 @@ test("a large object is migrated without pauses, which the backlogs need not mak
         now += 10;
         return null;
       },
-      pauseMs: (workedMs) => shared.pauseAfter(1000 * workedMs) / 1000,
+      pauseMs: (workedMs, lateMs) => shared.pauseAfter(1000 * workedMs, 1000 * lateMs) / 1000,
     },
   });
   const pauses: number[] = [];

@@ -16,7 +16,7 @@ export class ShardLeader extends Leader<AppliedShard> {
   readonly gate: ObjectGate;
   readonly #migrations: ObjectMigrations;
   readonly #timers: ShardTimers;
-  /** A backlog that has filled a slice pauses until this time. */
+  /** A backlog that has filled a slice pauses until this time. It is 0 for one that has no work left. */
   readonly #resumeAt = { timers: 0, migrations: 0 };
 
   constructor(applied: AppliedShard, context: LeaderContext) {
@@ -78,10 +78,12 @@ export class ShardLeader extends Leader<AppliedShard> {
       hasMore = step();
       return hasMore;
     });
-    const end = this.#now();
+    const [end, due] = [this.#now(), this.#resumeAt[backlog]];
     // A slice that a call has forced during the pause is free. Otherwise, a long job would run up a debt that delays all backlogs.
-    if (hasMore && start >= this.#resumeAt[backlog])
-      this.#resumeAt[backlog] = end + (this.context.slices?.pauseMs?.(end - start) ?? 0);
+    if (start >= due)
+      this.#resumeAt[backlog] = hasMore
+        ? end + (this.context.slices?.pauseMs?.(end - start, due === 0 ? 0 : start - due) ?? 0)
+        : 0;
     yield* entries;
   }
 

@@ -233,7 +233,7 @@ export interface UserCodeSlices {
   /** Calls `step` until it returns false, it overruns, or the slice is over. A step that has overrun may end by throwing. */
   run(limit: TimeLimit, step: (stopwatch: Stopwatch) => boolean): Overrun | null;
   /** How long a shard's backlog must pause after a slice that took this time. */
-  pauseMs?(workedMs: number): number;
+  pauseMs?(workedMs: number, lateMs: number): number;
 }
 
 export interface MachineLeader {

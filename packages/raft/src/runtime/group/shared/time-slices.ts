@@ -6,7 +6,8 @@
  *    the process, because terminating it would skip its `finally` blocks and leave libraries half updated.
  * 3. After slices have taken half a heartbeat interval in total, none starts until the timers that are due have run.
  * 4. The backlogs of all shards, such as a migration of their objects, take turns, and get half of the time. Otherwise, each step of a
- *    command would wait for a slice of every shard.
+ *    command would wait for a slice of every shard. A slice that starts late shows that the other half is not enough for the calls, so
+ *    the backlogs then also pause for that time.
  *
  * However many slow pieces are waiting, only one of them therefore delays a heartbeat. After a piece has been stopped, other
  * queries run before further calls of the same query, and the due timers of other commands before those of the same command.
@@ -18,6 +19,11 @@ import { NO_LIMIT, type Overrun, type Stopwatch, type TimeLimit } from "../../ap
 import type { Clock } from "../../ports.js";
 import { SLICE_MICROS } from "../../timers.js";
 import { SliceStopwatch } from "./stopwatch.js";
+
+/** Even on a thread with time to spare, a slice can have to wait for two others. */
+const USUAL_LATENESS = 2 * SLICE_MICROS;
+/** A longer delay is a pause of the process, and says no more about the load. */
+const MAX_YIELDED = 1_000_000;
 
 /** A time limit whose default has been filled in. */
 export interface SliceLimit extends TimeLimit {
@@ -67,10 +73,11 @@ export class TimeSlices {
     }
   }
 
-  /** How long a backlog must pause after a slice that took this time. */
-  pauseAfter(worked: Micros): Micros {
+  /** How long a backlog must pause after a slice that took `worked`, and began `late` after its previous pause had ended. */
+  pauseAfter(worked: Micros, late: Micros): Micros {
     const now = this.#clock.now();
-    this.#backlogsUntil = Math.max(this.#backlogsUntil, now - worked) + 2 * worked;
+    const yielded = Math.min(Math.max(0, late - USUAL_LATENESS), MAX_YIELDED);
+    this.#backlogsUntil = Math.max(this.#backlogsUntil, now - worked) + 2 * worked + yielded;
     return this.#backlogsUntil - now;
   }
 
