@@ -17,6 +17,7 @@ import { canLeadAlone, type StartedGroup } from "./start-group.js";
 import type { LoadedState, StateLoader } from "./state-loader.js";
 import type { NodeStorage, StoredGroup } from "./storage.js";
 
+/** A group with fewer entries starts too quickly to be worth a turn of its own. */
 const LONG_LOG_ENTRIES = 1000;
 
 interface OpeningGroup<Machine extends StateMachine> extends DirectoryUser {
