@@ -1,5 +1,5 @@
 /** No step of a shard takes longer, and no backlog grows further, because the shard has more or larger objects. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { defineMachine, type MachineCodec } from "../../src/index.js";
 import type { Shard } from "../../src/machine/shards/shard.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
@@ -166,7 +166,42 @@ test("a backlog gets half of the time, and less while its slices start late", ()
   };
   // By then, the version has risen, and the timers have had their pass.
   for (let slice = 0; slice < 10; slice += 1) pauseAfterDelay(0);
-  expect([0, 20, 120, 60_000, 0].map(pauseAfterDelay)).toEqual([10, 10, 110, 1010, 10]);
+  expect([0, 20, 120, 60_000, 0].map(pauseAfterDelay)).toEqual([10, 10, 110, 1000, 10]);
+});
+
+test("one stall pauses the backlogs of many shards for at most a second more than their turns", () => {
+  const shared = new TimeSlices({ now: () => 5_000_000 } as Clock, { heartbeatIntervalMs: 100, electionTimeoutMs: 1000 });
+  const pauses = upTo(16).map(() => shared.pauseAfter(10_000, 2_000_000));
+  expect(Math.max(...pauses)).toBe(1_000_000 + 15 * 20_000);
+});
+
+test("the time between a shard's timers does not count as lateness", () => {
+  vi.setSystemTime(0);
+  onTestFinished(() => void vi.useRealTimers());
+  const { definition, shardOf, call } = fileOf();
+  const lateness: number[] = [];
+  const local = new LocalLeader(definition, shardOf(MIB)(), {
+    allReadFormat4: () => true,
+    now: () => Date.now(),
+    slices: {
+      // Each timer fills a slice.
+      run(_limit, step) {
+        step(NO_LIMIT);
+        return null;
+      },
+      pauseMs(_workedMs, lateMs) {
+        lateness.push(lateMs);
+        return 10;
+      },
+    },
+  });
+  for (const ms of [5000, 10_000, 15_000]) local.run([call(1, "touchIn", ms)]);
+  lateness.length = 0;
+  for (const ms of [5000, 10_000, 15_000]) {
+    vi.setSystemTime(ms);
+    local.settle();
+  }
+  expect(lateness).toEqual([0, 0, 0]);
 });
 
 test("a large object is migrated without pauses, which the backlogs need not make up for", () => {

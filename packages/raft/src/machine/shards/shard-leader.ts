@@ -12,6 +12,8 @@ import { ShardTimers } from "./shard-timers.js";
 const MAX_OBJECTS_WITH_EVENTS = 10_000;
 const CROWDED = `${MAX_OBJECTS_WITH_EVENTS} objects of its shard have unhandled events: try again later, and check that their handlers keep up`;
 
+type Backlog = "timers" | "migrations";
+
 export class ShardLeader extends Leader<AppliedShard> {
   readonly gate: ObjectGate;
   readonly #migrations: ObjectMigrations;
@@ -52,13 +54,19 @@ export class ShardLeader extends Leader<AppliedShard> {
   }
 
   #timersMs(): number {
-    if (pendingMigration(this.applied) !== null) return Number.POSITIVE_INFINITY;
-    return Math.max(this.#timers.idleMs(Date.now()), this.#resumeAt.timers - this.#now());
+    const isHeld = pendingMigration(this.applied) !== null;
+    return this.#pacedMs("timers", isHeld ? Number.POSITIVE_INFINITY : this.#timers.idleMs(Date.now()));
   }
 
   #migrationsMs(): number {
-    if (!this.#migrations.hasWork) return Number.POSITIVE_INFINITY;
-    return this.#migrations.isAwaited ? 0 : this.#resumeAt.migrations - this.#now();
+    const { hasWork, isAwaited } = this.#migrations;
+    return hasWork && isAwaited ? 0 : this.#pacedMs("migrations", hasWork ? 0 : Number.POSITIVE_INFINITY);
+  }
+
+  /** A backlog without work ends its pause, so that its next slice does not count the idle time as lateness. */
+  #pacedMs(backlog: Backlog, idleMs: number): number {
+    if (idleMs > 0) this.#resumeAt[backlog] = 0;
+    return Math.max(idleMs, this.#resumeAt[backlog] - this.#now());
   }
 
   #now(): number {
@@ -71,7 +79,7 @@ export class ShardLeader extends Leader<AppliedShard> {
     if (this.#migrationsMs() <= 0) yield* this.#paced("migrations", batch, this.#migrations.slice(batch));
   }
 
-  *#paced(backlog: "timers" | "migrations", batch: CommandBatch, step: () => boolean): Generator<Uint8Array | null, void> {
+  *#paced(backlog: Backlog, batch: CommandBatch, step: () => boolean): Generator<Uint8Array | null, void> {
     const start = this.#now();
     let hasMore = false as boolean;
     const entries = this.inSlice(batch, () => {

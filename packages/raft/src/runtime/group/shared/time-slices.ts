@@ -7,7 +7,7 @@
  * 3. After slices have taken half a heartbeat interval in total, none starts until the timers that are due have run.
  * 4. The backlogs of all shards, such as a migration of their objects, take turns, and get half of the time. Otherwise, each step of a
  *    command would wait for a slice of every shard. A slice that starts late shows that the other half is not enough for the calls, so
- *    the backlogs then also pause for that time.
+ *    the backlogs then also pause for that time, up to a second in total.
  *
  * However many slow pieces are waiting, only one of them therefore delays a heartbeat. After a piece has been stopped, other
  * queries run before further calls of the same query, and the due timers of other commands before those of the same command.
@@ -22,7 +22,7 @@ import { SliceStopwatch } from "./stopwatch.js";
 
 /** Even on a thread with time to spare, a slice can have to wait for two others. */
 const USUAL_LATENESS = 2 * SLICE_MICROS;
-/** A longer delay is a pause of the process, and says no more about the load. */
+/** One stall of the process makes the slices of all shards late, so the limit applies to the sum of their pauses. */
 const MAX_YIELDED = 1_000_000;
 
 /** A time limit whose default has been filled in. */
@@ -76,8 +76,8 @@ export class TimeSlices {
   /** How long a backlog must pause after a slice that took `worked`, and began `late` after its previous pause had ended. */
   pauseAfter(worked: Micros, late: Micros): Micros {
     const now = this.#clock.now();
-    const yielded = Math.min(Math.max(0, late - USUAL_LATENESS), MAX_YIELDED);
-    this.#backlogsUntil = Math.max(this.#backlogsUntil, now - worked) + 2 * worked + yielded;
+    const until = Math.max(this.#backlogsUntil, now - worked) + 2 * worked;
+    this.#backlogsUntil = Math.max(until, Math.min(until + late - USUAL_LATENESS, now + MAX_YIELDED));
     return this.#backlogsUntil - now;
   }
 
