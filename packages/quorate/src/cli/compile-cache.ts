@@ -7,10 +7,12 @@
  */
 import { mkdirSync, realpathSync, statSync } from "node:fs";
 import { homedir } from "node:os";
-import { isAbsolute, join } from "node:path";
+import { dirname, isAbsolute, join } from "node:path";
 
 /** By then, a server has loaded its code. */
 const FLUSH_AFTER_MS = 2000;
+/** In a directory with this bit, such as /tmp, users can rename only their own entries. */
+const STICKY = 0o1000;
 
 export function useCompileCache(): void {
   // Other runtimes may lack these functions.
@@ -27,8 +29,11 @@ function privateDirectory(): string | null {
   const { NODE_COMPILE_CACHE, NODE_DISABLE_COMPILE_CACHE } = process.env;
   if (NODE_COMPILE_CACHE || NODE_DISABLE_COMPILE_CACHE !== undefined) return null;
   try {
-    const caches = realpathSync.native(userCaches());
-    if (!isPrivate(caches)) return null;
+    const path = userCaches();
+    // With an empty HOME, the path would lead into the working directory.
+    if (!isAbsolute(path)) return null;
+    const caches = realpathSync.native(path);
+    if (!isPrivate(caches) || canBeReplaced(caches)) return null;
     const directory = join(caches, "quorate");
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     return isPrivate(directory) ? directory : null;
@@ -41,6 +46,15 @@ function privateDirectory(): string | null {
 function userCaches(): string {
   const chosen = process.env[process.platform === "win32" ? "LOCALAPPDATA" : "XDG_CACHE_HOME"] ?? "";
   return isAbsolute(chosen) ? chosen : join(homedir(), process.platform === "darwin" ? "Library/Caches" : ".cache");
+}
+
+/** Whether another user could rename the directory or one of its parents, as the owner of HOME can under `sudo`. */
+function canBeReplaced(directory: string): boolean {
+  const parent = dirname(directory);
+  if (parent === directory || process.geteuid === undefined) return false;
+  const { uid, mode } = statSync(parent);
+  const isShared = (mode & 0o022) !== 0 && (mode & STICKY) === 0;
+  return isShared || (uid !== 0 && uid !== process.geteuid()) || canBeReplaced(parent);
 }
 
 /** Windows has no such modes, but keeps other users out of a profile. */

@@ -5,13 +5,15 @@ import { join } from "node:path";
 import { CLI } from "@quorate/test-support";
 import { describe, expect, onTestFinished, test } from "vitest";
 
-/** Runs the CLI with an empty directory as both its home and its temporary directory, after `prepare`. */
+/** Runs the CLI with an empty directory as its home, working and temporary directory, after `prepare`. */
 function runIn(prepare: (home: string) => void, variables: (home: string) => NodeJS.ProcessEnv = () => ({})): string {
   const home = mkdtempSync(join(tmpdir(), "quorate-cache-"));
   onTestFinished(() => rmSync(home, { recursive: true }));
   prepare(home);
   const env = { HOME: home, TMPDIR: home, ...variables(home) };
-  expect(execFileSync(process.execPath, [CLI, "get", "--help"], { env, encoding: "utf8" })).toContain("Usage: quorate get");
+  expect(execFileSync(process.execPath, [CLI, "get", "--help"], { env, cwd: home, encoding: "utf8" })).toContain(
+    "Usage: quorate get",
+  );
   return home;
 }
 
@@ -36,6 +38,18 @@ describe.runIf(process.platform === "linux")("the compile cache", () => {
       chmodSync(join(path, folder), 0o1777);
     });
     expect(contentsOf(join(home, folder))).toEqual([]);
+  });
+
+  test("is not used if others can replace the cache directory", () => {
+    const home = runIn((path) => {
+      createCaches(path);
+      chmodSync(path, 0o777);
+    });
+    expect(contentsOf(home)).toEqual([".cache"]);
+  });
+
+  test("is not kept in the working directory if HOME is empty", () => {
+    expect(contentsOf(runIn(createCaches, () => ({ HOME: "" })))).toEqual([".cache"]);
   });
 
   test("is skipped if its folder cannot be created", () => {
