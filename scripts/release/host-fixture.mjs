@@ -1,4 +1,4 @@
-// Writes the data of three hosts, and two backups of all groups. packages/quorate/test/released/data.test.ts expects exactly this data.
+// Writes the data of three hosts, and three backups of all groups. packages/quorate/test/released/data.test.ts expects exactly this data.
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +23,36 @@ const notes = defineMachine({
   },
 });
 
-/** One value of each type that a binary batch entry can hold. */
+const drafts = defineMachine({
+  version: 2,
+  migrations: { 2: null },
+  initial: { text: /** @type {unknown} */ (null) },
+  events: /** @type {{ sent: string, discarded: null }} */ ({}),
+  commands: {
+    /** @param {{ text: unknown }} state @param {unknown} text */
+    write(state, text) {
+      const previous = state.text;
+      state.text = text;
+      return previous;
+    },
+    /** @param {unknown} _state @param {string} text @returns {void} */
+    writeLater(_state, text) {
+      this.after(CENTURY_MS, "write", text);
+    },
+    /** @param {unknown} _state @param {string} text @returns {void} */
+    send(_state, text) {
+      this.emit("sent", text);
+    },
+    /** @returns {void} */
+    discard() {
+      this.emit("discarded", null);
+      this.destroy();
+    },
+  },
+});
+const KINDS = { objects: { notes, drafts }, shards: { notes: 1, drafts: 2 } };
+
+/** With a Temporal value, these are all the types that a binary batch entry can hold. */
 const VALUES = [
   [undefined, null, false, true, 7, -0.5, "text", 2n ** 70n],
   [{ a: 1 }, Object.assign(Object.create(null), { b: 2 }), new Map([[1, "one"]]), new Set(["x"])],
@@ -38,8 +67,7 @@ async function clusterIn(folder, names) {
   const ports = await freePorts(names.length);
   const cluster = names.map((name, index) => ({ name, address: `127.0.0.1:${ports[index]}` }));
   /** @param {string} id @param {{ purgePeriodMs?: number }} [options] */
-  return (id, options) =>
-    openRaftHost({ id, cluster, directory: join(folder, id), stateMachine: notes, objects: { notes }, ...options });
+  return (id, options) => openRaftHost({ id, cluster, directory: join(folder, id), stateMachine: notes, ...KINDS, ...options });
 }
 
 /** @param {string} folder @param {string} first @param {string} second */
@@ -49,8 +77,8 @@ async function writeBackups(folder, first, second) {
     await host.objects.notes("ada", { ...PATIENT, key: "before" }).add("in the backup");
     await notes.client(await host.createGroup(LONG_NAME, PATIENT), PATIENT).add("long");
     await host.backup(first);
-    for (const name of ["notes/ada", LONG_NAME]) await host.removeGroup(name, PATIENT);
-    for (const name of ["bob", "eve"]) await host.objects.notes(name, PATIENT).add(name);
+    for (const name of ["/notes/0/1", LONG_NAME]) await host.removeGroup(name, { ...PATIENT, force: true });
+    for (const name of ["bob", "eve"]) await notes.client(await host.createGroup(name, PATIENT), PATIENT).add(name);
     await host.backup(second);
   } finally {
     await host.close();
@@ -58,19 +86,36 @@ async function writeBackups(folder, first, second) {
 }
 
 /**
- * Restores every group but notes/eve, whose file disappears once it has been verified.
+ * Restores every group but eve, whose file disappears once it has been verified.
  * @param {Pick<import("@quorate/raft").RaftHost, "restore">} host @param {string} backup
  */
 async function leaveRestoreOpen(host, backup) {
   /** @type {unknown} */
   const manifest = JSON.parse(readFileSync(join(backup, "manifest.json"), "utf8"));
   const { groups } = /** @type {{ groups: { name: string, file: string }[] }} */ (manifest);
-  const file = join(backup, groups.find(({ name }) => name === "notes/eve")?.file ?? "");
+  const file = join(backup, groups.find(({ name }) => name === "eve")?.file ?? "");
   const restoring = host.restore(backup, {
     onProgress: ({ activity }) => activity === "restoring" && existsSync(file) && renameSync(file, `${file}.hidden`),
   });
   await assert.rejects(restoring, { reason: "groupsFailed" });
   renameSync(`${file}.hidden`, file);
+}
+
+/**
+ * Leaves an object in each form that a shard stores, and a message that its recipient has applied but its sender still has.
+ * @param {import("@quorate/raft").RaftHost<import("@quorate/raft").StateMachine, typeof KINDS.objects>} host
+ */
+async function writeDrafts({ objects }) {
+  const draft = (/** @type {string} */ name) => objects.drafts(name, PATIENT);
+  await objects.drafts("päcked", { ...PATIENT, key: "write" }).write(Temporal.PlainDate.from("2030-01-02"));
+  await draft("päcked").writeLater("later");
+  await draft("large").write("x".repeat(100_000));
+  await draft("destroyed").discard();
+  await draft("removed").write("removed");
+  await objects.drafts.remove("removed", PATIENT);
+  await draft("sender").send("message");
+  const [event] = await objects.drafts.admin("sender", PATIENT).events();
+  await objects.drafts("recipient", { ...PATIENT, key: event?.key }).write("message");
 }
 
 /** A former member's group file has format 3, which follows the magic number. @param {string} groups */
@@ -79,7 +124,7 @@ const hasTombstone = (groups) =>
 
 /**
  * Host a purges last, so it has everything in snapshots, while b and c have the same data in their logs.
- * @param {string} folder receives the directories a, b and c, and the backups first and second
+ * @param {string} folder receives the directories a, b and c, and the backups first, second and shards
  * @param {string} scratch
  */
 export async function writeHosts(folder, scratch) {
@@ -94,6 +139,8 @@ export async function writeHosts(folder, scratch) {
     await a.restore(first);
     await a.objects.notes("ada", { ...PATIENT, key: "after" }).add(VALUES);
     await a.objects.notes("ada", PATIENT).plan("later");
+    await writeDrafts(a);
+    await a.backup(join(folder, "shards"));
 
     const moved = await a.createGroup("moved", { ...PATIENT, members: ["a", "b"] });
     const client = notes.client(moved, { ...PATIENT, session: await moved.openSession(PATIENT) });

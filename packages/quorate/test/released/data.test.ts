@@ -5,8 +5,8 @@
  * the log. scripts/release/fixture.mjs writes the same data as the second, in a file named after the version. A name that also has a commit
  * was written by the build of exactly that commit.
  *
- * From 0.14.0 on, a fixture also has the directories of three hosts and two backups of all groups, which
- * scripts/release/host-fixture.mjs describes.
+ * From 0.14.0 on, a fixture also has the directories of three hosts and backups of all groups, which
+ * scripts/release/host-fixture.mjs describes. Release 0.14.0 has no drafts and no shards, and its groups bob and eve are objects.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -116,6 +116,21 @@ const notes = defineMachine({
   queries: { all: (state) => state },
 });
 
+const drafts = defineMachine({
+  version: 2,
+  migrations: { 2: null },
+  initial: { text: null as unknown },
+  commands: {
+    write(state, text: unknown) {
+      const previous = state.text;
+      state.text = text;
+      return previous;
+    },
+  },
+  queries: { text: (state) => state.text },
+});
+const KINDS = { objects: { notes, drafts }, shards: { notes: 1, drafts: 2 } };
+
 function unpackHosts({ hosts = {} }: Stored): string {
   const root = mkdtempSync(join(folder, "hosts-"));
   unpackDirectory(hosts, root);
@@ -127,7 +142,7 @@ async function openHosts(root: string, names: readonly string[]) {
   const cluster = names.map((name, index) => ({ name, address: `127.0.0.1:${ports[index]}` }));
   const hosts = await Promise.all(
     names.map(async (id) => {
-      const host = await openRaftHost({ id, cluster, directory: join(root, id), stateMachine: notes, objects: { notes } });
+      const host = await openRaftHost({ id, cluster, directory: join(root, id), stateMachine: notes, ...KINDS });
       onTestFinished(() => host.close({ handOver: false }));
       return host;
     }),
@@ -136,9 +151,22 @@ async function openHosts(root: string, names: readonly string[]) {
   return { hosts, cluster };
 }
 
-describe.each(RELEASES.filter(({ stored }) => stored.hosts !== undefined))("the hosts of release $release", ({ stored }) => {
+const WITH_HOSTS = RELEASES.filter(({ stored }) => stored.hosts !== undefined).map((each) => ({
+  ...each,
+  hasShards: !each.release.startsWith("0.14.0"),
+}));
+
+type Host = Awaited<ReturnType<typeof openHosts>>["hosts"][number];
+
+/** Only the leader looks up a key. */
+async function lead(host: Host, to: string, name: string) {
+  const group = present(host.group(name) ?? undefined, name);
+  await expect.poll(() => group.transferLeadership({ to }).then(() => group.status().role)).toBe("leader");
+}
+
+describe.each(WITH_HOSTS)("the hosts of release $release", ({ stored, hasShards }) => {
   test("have a marked identity, a purge record, a stopped group and a tombstone", async () => {
-    expect(unpacked(stored.hosts?.["b/identity"] ?? "").readUInt16LE(4)).toBe(4);
+    expect(unpacked(stored.hosts?.["b/identity"] ?? "").readUInt16LE(4)).toBe(hasShards ? 5 : 4);
     expect(Object.keys(stored.hosts ?? {})).toEqual(expect.arrayContaining(["a/purged", "b/groups/stopped"]));
     const { groups } = await inspectDirectory(join(unpackHosts(stored), "b"));
     expect(groups.filter(({ isDeleted }) => isDeleted).map(({ name }) => name)).toEqual(["moved"]);
@@ -150,13 +178,10 @@ describe.each(RELEASES.filter(({ stored }) => stored.hosts !== undefined))("the 
     const a = present(hosts[0], "host a");
 
     for (const [index, host] of hosts.entries()) {
-      const ada = present(host.group("notes/ada") ?? undefined, "object");
-      // Only the leader looks up a key.
-      const to = "abc".charAt(index);
-      await expect.poll(() => ada.transferLeadership({ to }).then(() => ada.status().role)).toBe("leader");
+      await lead(host, "abc".charAt(index), hasShards ? "/notes/0/1" : "notes/ada");
       expect(await host.objects.notes("ada", { ...PATIENT, key: "before" }).add("in the backup")).toBe(1);
       expect(await host.objects.notes("ada", { ...PATIENT, key: "after" }).add(VALUES)).toBe(2);
-      expect(await notes.at(ada, PATIENT).all()).toStrictEqual(["in the backup", VALUES]);
+      expect(await host.objects.notes("ada", PATIENT).all()).toStrictEqual(["in the backup", VALUES]);
       const admin = host.objects.notes.admin("ada", PATIENT);
       expect(await admin.timers()).toMatchObject([{ command: "add", args: ["later"] }]);
       expect(await admin.events()).toMatchObject([{ name: "planned", payload: "later" }]);
@@ -166,8 +191,9 @@ describe.each(RELEASES.filter(({ stored }) => stored.hosts !== undefined))("the 
     }
 
     expect(await a.restore(join(root, "second"))).toMatchObject({ groups: 2, restored: 1 });
-    for (const host of hosts) expect(await host.objects.notes.list(PATIENT)).toEqual(["ada", "bob", "eve"]);
-    for (const name of ["bob", "eve"]) expect(await a.objects.notes(name, PATIENT).all()).toEqual([name]);
+    for (const host of hosts) expect(await host.objects.notes.list(PATIENT)).toEqual(hasShards ? ["ada"] : ["ada", "bob", "eve"]);
+    for (const name of ["bob", "eve"])
+      expect(await (hasShards ? notes.at(a.route(name), PATIENT) : a.objects.notes(name, PATIENT)).all()).toEqual([name]);
     expect(await notes.at(await a.createGroup("leaving", PATIENT), PATIENT).all()).toEqual([]);
 
     await present(a.group("moved") ?? undefined, "group").membership.add(cluster.slice(1, 2), PATIENT);
@@ -175,6 +201,19 @@ describe.each(RELEASES.filter(({ stored }) => stored.hosts !== undefined))("the 
     expect(await notes.at(returned, PATIENT).all()).toEqual(["shared", "shared", "shared"]);
   });
 
+  test("have a backup of all groups that a new host restores", async () => {
+    const root = unpackHosts(stored);
+    const host = present((await openHosts(root, ["new"])).hosts[0], "host");
+    expect(await host.restore(join(root, "first"))).toEqual({ groups: 2, restored: 2, removed: [], skipped: [] });
+    expect(await host.objects.notes("ada", { ...PATIENT, key: "before" }).add("in the backup")).toBe(1);
+    expect(await host.objects.notes("ada", PATIENT).all()).toEqual(["in the backup"]);
+    expect(await notes.at(host.route(LONG_NAME), PATIENT).all()).toEqual(["long"]);
+    expect(await host.objects.notes("cy", PATIENT).add("new")).toBe(1);
+    expect(await host.objects.notes.list(PATIENT)).toEqual(["ada", "cy"]);
+  });
+});
+
+describe.each(WITH_HOSTS.filter(({ hasShards }) => !hasShards))("the hosts of release $release", ({ stored }) => {
   test("keep their objects in groups, which serve beside new objects of the same kind, also after a restart", async () => {
     const root = unpackHosts(stored);
     const first = (await openHosts(root, ["a", "b", "c"])).hosts;
@@ -194,15 +233,41 @@ describe.each(RELEASES.filter(({ stored }) => stored.hosts !== undefined))("the 
       expect(states).toStrictEqual([["in the backup", VALUES, "new"], ["bob"], ["new"], ["new"]]);
     }
   });
+});
 
-  test("have a backup of all groups that a new host restores", async () => {
+async function checkDrafts({ objects }: Host): Promise<void> {
+  const names = await objects.drafts.list(PATIENT);
+  expect(names).toEqual(["large", "päcked", "recipient", "sender"]);
+  const [large, date, ...others] = await Promise.all(names.map((name) => objects.drafts(name, PATIENT).text()));
+  expect([large, ...others]).toEqual(["x".repeat(100_000), "message", null]);
+  expect(date).toBeInstanceOf(Temporal.PlainDate);
+  expect(String(date)).toBe("2030-01-02");
+  expect(await objects.drafts.admin("päcked", PATIENT).timers()).toMatchObject([{ command: "write", args: ["later"] }]);
+  expect(await objects.drafts.admin("destroyed", PATIENT).events()).toMatchObject([{ name: "discarded" }]);
+  const events = await objects.drafts.admin("sender", PATIENT).events();
+  expect(events).toMatchObject([{ name: "sent", payload: "message" }]);
+
+  // Without their keys, these calls would run again, and return what they wrote the first time.
+  expect(await objects.drafts("päcked", { ...PATIENT, key: "write" }).write(date)).toBeNull();
+  expect(await objects.drafts("recipient", { ...PATIENT, key: events[0]?.key }).write("message")).toBeNull();
+}
+
+describe.each(WITH_HOSTS.filter(({ hasShards }) => hasShards))("the shards of release $release", ({ stored }) => {
+  test("have the same objects in snapshots and in the log", async () => {
+    const root = unpackHosts(stored);
+    const { hosts } = await openHosts(root, ["a", "b", "c"]);
+    // A listing waits for the open restore.
+    await hosts[0]?.restore(join(root, "second"));
+    for (const [index, host] of hosts.entries()) {
+      for (const name of ["/drafts/0/2", "/drafts/1/2"]) await lead(host, "abc".charAt(index), name);
+      await checkDrafts(host);
+    }
+  });
+
+  test("have the same objects in a backup", async () => {
     const root = unpackHosts(stored);
     const host = present((await openHosts(root, ["new"])).hosts[0], "host");
-    expect(await host.restore(join(root, "first"))).toEqual({ groups: 2, restored: 2, removed: [], skipped: [] });
-    expect(await host.objects.notes("ada", { ...PATIENT, key: "before" }).add("in the backup")).toBe(1);
-    expect(await host.objects.notes("ada", PATIENT).all()).toEqual(["in the backup"]);
-    expect(await notes.at(host.route(LONG_NAME), PATIENT).all()).toEqual(["long"]);
-    expect(await host.objects.notes("cy", PATIENT).add("new")).toBe(1);
-    expect(await host.objects.notes.list(PATIENT)).toEqual(["ada", "cy"]);
+    await host.restore(join(root, "shards"));
+    await checkDrafts(host);
   });
 });
