@@ -166,42 +166,57 @@ test("a backlog gets half of the time, and less while its slices start late", ()
   };
   // By then, the version has risen, and the timers have had their pass.
   for (let slice = 0; slice < 10; slice += 1) pauseAfterDelay(0);
-  expect([0, 20, 120, 60_000, 0].map(pauseAfterDelay)).toEqual([10, 10, 110, 1000, 10]);
+  expect([0, 20, 120, 60_000, 0].map(pauseAfterDelay)).toEqual([10, 10, 110, 1010, 10]);
 });
 
-test("one stall pauses the backlogs of many shards for at most a second more than their turns", () => {
-  const shared = new TimeSlices({ now: () => 5_000_000 } as Clock, { heartbeatIntervalMs: 100, electionTimeoutMs: 1000 });
-  const pauses = upTo(16).map(() => shared.pauseAfter(10_000, 2_000_000));
-  expect(Math.max(...pauses)).toBe(1_000_000 + 15 * 20_000);
+test("the backlogs of many shards yield to one stall once", () => {
+  let now = 300;
+  const shared = new TimeSlices({ now: () => 1000 * now } as Clock, { heartbeatIntervalMs: 100, electionTimeoutMs: 1000 });
+  const resumeTimes = upTo(64).map(() => {
+    now += 10;
+    return now + shared.pauseAfter(10_000, 1000 * (now - 10)) / 1000;
+  });
+  expect(resumeTimes).toEqual(upTo(64).map((shard) => 300 + 280 + 20 * (shard + 1)));
 });
 
-test("the time between a shard's timers does not count as lateness", () => {
+test.each([
+  { periodMs: 15, times: [15, 35, 55, 75] },
+  { periodMs: 5000, times: [5000, 10_000, 15_000, 20_000] },
+])("timers that each fill a slice, every $periodMs ms, get half of the time and leave no debt", ({ periodMs, times }) => {
   vi.setSystemTime(0);
   onTestFinished(() => void vi.useRealTimers());
-  const { definition, shardOf, call } = fileOf();
-  const lateness: number[] = [];
+  const shared = new TimeSlices({ now: () => 1000 * Date.now() } as Clock, { heartbeatIntervalMs: 100, electionTimeoutMs: 1000 });
+  const fired: number[] = [];
+  const { definition, shardOf, call } = fileOf({
+    commands: {
+      touch() {
+        fired.push(Date.now());
+        vi.setSystemTime(Date.now() + 10);
+      },
+      touchIn(this: { after(ms: number, command: string): void }, _state: unknown, ms: number) {
+        this.after(ms, "touch");
+      },
+    },
+  });
   const local = new LocalLeader(definition, shardOf(MIB)(), {
     allReadFormat4: () => true,
     now: () => Date.now(),
     slices: {
-      // Each timer fills a slice.
       run(_limit, step) {
-        step(NO_LIMIT);
+        const start = Date.now();
+        while (step(NO_LIMIT) && Date.now() === start);
         return null;
       },
-      pauseMs(_workedMs, lateMs) {
-        lateness.push(lateMs);
-        return 10;
-      },
+      pauseMs: (workedMs, lateMs) => shared.pauseAfter(1000 * workedMs, 1000 * lateMs) / 1000,
     },
   });
-  for (const ms of [5000, 10_000, 15_000]) local.run([call(1, "touchIn", ms)]);
-  lateness.length = 0;
-  for (const ms of [5000, 10_000, 15_000]) {
-    vi.setSystemTime(ms);
+  for (const turn of [1, 2, 3, 4]) local.run([call(1, "touchIn", turn * periodMs)]);
+  for (let left = 4; left > 0; left -= 1) {
+    vi.setSystemTime(Date.now() + local.leader.idleMs());
     local.settle();
   }
-  expect(lateness).toEqual([0, 0, 0]);
+  expect(fired).toEqual(times);
+  expect(shared.pauseAfter(0, 0)).toBe(10_000);
 });
 
 test("a large object is migrated without pauses, which the backlogs need not make up for", () => {

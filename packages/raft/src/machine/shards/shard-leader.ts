@@ -12,14 +12,19 @@ import { ShardTimers } from "./shard-timers.js";
 const MAX_OBJECTS_WITH_EVENTS = 10_000;
 const CROWDED = `${MAX_OBJECTS_WITH_EVENTS} objects of its shard have unhandled events: try again later, and check that their handlers keep up`;
 
-type Backlog = "timers" | "migrations";
+interface Backlog {
+  /** After a full slice, it pauses until this time. */
+  resumeAt: number;
+  /** Whether it has been without work since that slice, so that the next one is not late. */
+  wasIdle: boolean;
+}
 
 export class ShardLeader extends Leader<AppliedShard> {
   readonly gate: ObjectGate;
   readonly #migrations: ObjectMigrations;
   readonly #timers: ShardTimers;
-  /** A backlog that has filled a slice pauses until this time. It is 0 for one that has no work left. */
-  readonly #resumeAt = { timers: 0, migrations: 0 };
+  readonly #timerBacklog: Backlog = { resumeAt: 0, wasIdle: true };
+  readonly #migrationBacklog: Backlog = { resumeAt: 0, wasIdle: true };
 
   constructor(applied: AppliedShard, context: LeaderContext) {
     super(applied, context);
@@ -55,18 +60,17 @@ export class ShardLeader extends Leader<AppliedShard> {
 
   #timersMs(): number {
     const isHeld = pendingMigration(this.applied) !== null;
-    return this.#pacedMs("timers", isHeld ? Number.POSITIVE_INFINITY : this.#timers.idleMs(Date.now()));
+    return this.#pacedMs(this.#timerBacklog, isHeld ? Number.POSITIVE_INFINITY : this.#timers.idleMs(Date.now()));
   }
 
   #migrationsMs(): number {
     const { hasWork, isAwaited } = this.#migrations;
-    return hasWork && isAwaited ? 0 : this.#pacedMs("migrations", hasWork ? 0 : Number.POSITIVE_INFINITY);
+    return hasWork && isAwaited ? 0 : this.#pacedMs(this.#migrationBacklog, hasWork ? 0 : Number.POSITIVE_INFINITY);
   }
 
-  /** A backlog without work ends its pause, so that its next slice does not count the idle time as lateness. */
   #pacedMs(backlog: Backlog, idleMs: number): number {
-    if (idleMs > 0) this.#resumeAt[backlog] = 0;
-    return Math.max(idleMs, this.#resumeAt[backlog] - this.#now());
+    backlog.wasIdle ||= idleMs > 0;
+    return Math.max(idleMs, backlog.resumeAt - this.#now());
   }
 
   #now(): number {
@@ -75,8 +79,8 @@ export class ShardLeader extends Leader<AppliedShard> {
 
   protected *work(batch: CommandBatch): Generator<Uint8Array | null, void> {
     const now = Date.now();
-    if (this.#timersMs() <= 0) yield* this.#paced("timers", batch, () => this.#timers.step(batch, now));
-    if (this.#migrationsMs() <= 0) yield* this.#paced("migrations", batch, this.#migrations.slice(batch));
+    if (this.#timersMs() <= 0) yield* this.#paced(this.#timerBacklog, batch, () => this.#timers.step(batch, now));
+    if (this.#migrationsMs() <= 0) yield* this.#paced(this.#migrationBacklog, batch, this.#migrations.slice(batch));
   }
 
   *#paced(backlog: Backlog, batch: CommandBatch, step: () => boolean): Generator<Uint8Array | null, void> {
@@ -86,12 +90,13 @@ export class ShardLeader extends Leader<AppliedShard> {
       hasMore = step();
       return hasMore;
     });
-    const [end, due] = [this.#now(), this.#resumeAt[backlog]];
+    const end = this.#now();
     // A slice that a call has forced during the pause is free. Otherwise, a long job would run up a debt that delays all backlogs.
-    if (start >= due)
-      this.#resumeAt[backlog] = hasMore
-        ? end + (this.context.slices?.pauseMs?.(end - start, due === 0 ? 0 : start - due) ?? 0)
-        : 0;
+    if (start >= backlog.resumeAt) {
+      const lateMs = backlog.wasIdle ? 0 : start - backlog.resumeAt;
+      backlog.resumeAt = hasMore ? end + (this.context.slices?.pauseMs?.(end - start, lateMs) ?? 0) : 0;
+      backlog.wasIdle = !hasMore;
+    }
     yield* entries;
   }
 

@@ -7,7 +7,7 @@
  * 3. After slices have taken half a heartbeat interval in total, none starts until the timers that are due have run.
  * 4. The backlogs of all shards, such as a migration of their objects, take turns, and get half of the time. Otherwise, each step of a
  *    command would wait for a slice of every shard. A slice that starts late shows that the other half is not enough for the calls, so
- *    the backlogs then also pause for that time, up to a second in total.
+ *    the backlogs then also pause for that time.
  *
  * However many slow pieces are waiting, only one of them therefore delays a heartbeat. After a piece has been stopped, other
  * queries run before further calls of the same query, and the due timers of other commands before those of the same command.
@@ -22,7 +22,7 @@ import { SliceStopwatch } from "./stopwatch.js";
 
 /** Even on a thread with time to spare, a slice can have to wait for two others. */
 const USUAL_LATENESS = 2 * SLICE_MICROS;
-/** One stall of the process makes the slices of all shards late, so the limit applies to the sum of their pauses. */
+/** A longer delay is a pause of the process, and says no more about the load. */
 const MAX_YIELDED = 1_000_000;
 
 /** A time limit whose default has been filled in. */
@@ -39,6 +39,7 @@ export class TimeSlices {
   #used: Micros = 0;
   /** When the turn after the latest slice of a backlog starts. */
   #backlogsUntil: Micros = 0;
+  #backlogEndedAt: Micros = 0;
   readonly #waiting = new Set<() => void>();
   /** Callers are identified by their `wake` functions. */
   #lastAdmitted: (() => void) | null = null;
@@ -76,8 +77,11 @@ export class TimeSlices {
   /** How long a backlog must pause after a slice that took `worked`, and began `late` after its previous pause had ended. */
   pauseAfter(worked: Micros, late: Micros): Micros {
     const now = this.#clock.now();
-    const until = Math.max(this.#backlogsUntil, now - worked) + 2 * worked;
-    this.#backlogsUntil = Math.max(until, Math.min(until + late - USUAL_LATENESS, now + MAX_YIELDED));
+    // One delay makes the slices of all shards late, and only the first of them accounts for it.
+    const delay = Math.min(late, now - worked - this.#backlogEndedAt);
+    const yielded = Math.min(Math.max(0, delay - USUAL_LATENESS), MAX_YIELDED);
+    this.#backlogEndedAt = now;
+    this.#backlogsUntil = Math.max(this.#backlogsUntil, now - worked) + 2 * worked + yielded;
     return this.#backlogsUntil - now;
   }
 
