@@ -33,9 +33,9 @@ function privateDirectory(): string | null {
     // With an empty HOME, the path would lead into the working directory.
     if (!isAbsolute(path)) return null;
     const caches = realpathSync.native(path);
-    if (!isPrivate(caches) || canBeReplaced(caches)) return null;
-    const directory = join(caches, "quorate");
-    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    if (!isPrivate(caches)) return null;
+    mkdirSync(join(caches, "quorate"), { recursive: true, mode: 0o700 });
+    const directory = realpathSync.native(join(caches, "quorate"));
     return isPrivate(directory) ? directory : null;
   } catch {
     // The program only starts more slowly.
@@ -51,14 +51,14 @@ function userCaches(): string {
 /** Whether another user could rename the directory or one of its parents, as the owner of HOME can under `sudo`. */
 function canBeReplaced(directory: string): boolean {
   const parent = dirname(directory);
-  if (parent === directory || process.geteuid === undefined) return false;
+  if (parent === directory) return false;
   const { uid, mode } = statSync(parent);
   const isShared = (mode & 0o022) !== 0 && (mode & STICKY) === 0;
-  return isShared || (uid !== 0 && uid !== process.geteuid()) || canBeReplaced(parent);
+  return isShared || (uid !== 0 && uid !== process.geteuid?.()) || canBeReplaced(parent);
 }
 
 /** Windows has no such modes, but keeps other users out of a profile. */
 function isPrivate(directory: string): boolean {
   const { uid, mode } = statSync(directory);
-  return process.geteuid === undefined || (uid === process.geteuid() && (mode & 0o022) === 0);
+  return process.geteuid === undefined || (uid === process.geteuid() && (mode & 0o022) === 0 && !canBeReplaced(directory));
 }
