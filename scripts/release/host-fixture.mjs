@@ -44,19 +44,47 @@ const drafts = defineMachine({
       this.emit("sent", text);
     },
     /** @returns {void} */
-    discard() {
-      this.emit("discarded", null);
+    discard(_state, /** @type {boolean} */ isAnnounced) {
+      if (isAnnounced) this.emit("discarded", null);
       this.destroy();
     },
   },
 });
-const KINDS = { objects: { notes, drafts }, shards: { notes: 1, drafts: 2 } };
 
-/** With a Temporal value, these are all the types that a binary batch entry can hold. */
+const oldTallies = defineMachine({
+  version: 1,
+  initial: { n: 0 },
+  commands: { set: (state, /** @type {number} */ n) => (state.n = n) },
+});
+const tallies = defineMachine({
+  version: 2,
+  initial: { count: 0 },
+  migrations: {
+    2(/** @type {{ n: number }} */ { n }) {
+      assert(n > 0, "this object stays at version 1");
+      return { count: n };
+    },
+  },
+  limits: { keyMs: 1000 },
+  commands: { add: (state) => ++state.count },
+});
+const KINDS = { objects: { notes, drafts, tallies }, shards: { notes: 1, drafts: 2, tallies: 1 } };
+
+/** @typedef {import("@quorate/raft").RaftHost<import("@quorate/raft").StateMachine, typeof KINDS.objects>} Host */
+
+/** With TIMES, one value of each type that a binary batch entry can hold. */
 const VALUES = [
   [undefined, null, false, true, 7, -0.5, "text", 2n ** 70n],
   [{ a: 1 }, Object.assign(Object.create(null), { b: 2 }), new Map([[1, "one"]]), new Set(["x"])],
   [new Date(86_400_000), Uint8Array.of(1, 2), Buffer.of(3)],
+];
+/** One Temporal value for each stored form. */
+const TIMES = [
+  Temporal.PlainDate.from("2030-01-02"),
+  Temporal.PlainYearMonth.from("2030-01"),
+  Temporal.PlainMonthDay.from("02-29"),
+  Temporal.ZonedDateTime.from("2030-01-02T03:04[Europe/Paris]"),
+  Temporal.Duration.from("P1Y2DT3S"),
 ];
 
 /** @param {string} what @param {() => boolean | Promise<boolean>} condition */
@@ -103,19 +131,48 @@ async function leaveRestoreOpen(host, backup) {
 
 /**
  * Leaves an object in each form that a shard stores, and a message that its recipient has applied but its sender still has.
- * @param {import("@quorate/raft").RaftHost<import("@quorate/raft").StateMachine, typeof KINDS.objects>} host
+ * @param {Host} host
  */
-async function writeDrafts({ objects }) {
+async function writeDrafts(host) {
+  const { objects } = host;
   const draft = (/** @type {string} */ name) => objects.drafts(name, PATIENT);
-  await objects.drafts("päcked", { ...PATIENT, key: "write" }).write(Temporal.PlainDate.from("2030-01-02"));
+  await objects.drafts("päcked", { ...PATIENT, key: "write" }).write(TIMES);
   await draft("päcked").writeLater("later");
   await draft("large").write("x".repeat(100_000));
-  await draft("destroyed").discard();
+  await draft("destroyed").discard(true);
+  await objects.drafts("gone", { ...PATIENT, key: "write" }).write("gone");
+  await draft("gone").discard(false);
   await draft("removed").write("removed");
   await objects.drafts.remove("removed", PATIENT);
-  await draft("sender").send("message");
+  await draft("sender").send("draft");
+  for (const name of ["/drafts/0/2", "/drafts/1/2"]) await host.group(name)?.transferLeadership({ to: "a" });
+  await objects.drafts.admin("sender", PATIENT).repair(function () {
+    for (const { id } of this.events()) this.rewriteEvent(id, "sent", "message");
+  });
   const [event] = await objects.drafts.admin("sender", PATIENT).events();
   await objects.drafts("recipient", { ...PATIENT, key: event?.key }).write("message");
+}
+
+/**
+ * Leaves a shard that has swept its keys, and whose objects have different versions.
+ * @param {Host} host @param {string} scratch
+ */
+async function writeTallies(host, scratch) {
+  const [port] = await freePorts(1);
+  const backup = join(scratch, "tallies");
+  await using old = await openRaftHost({
+    id: "old",
+    cluster: [{ name: "old", address: `127.0.0.1:${port}` }],
+    directory: join(scratch, "old"),
+    objects: { tallies: oldTallies },
+    shards: { tallies: 1 },
+  });
+  await old.objects.tallies("migrated", PATIENT).set(1);
+  await old.objects.tallies("behind", PATIENT).set(-1);
+  await old.backup(backup);
+  await host.restore(backup);
+  const keyed = host.objects.tallies("migrated", { ...PATIENT, key: "expires" });
+  await waitFor("the key to expire", async () => (await keyed.add()) === 3);
 }
 
 /** A former member's group file has format 3, which follows the magic number. @param {string} groups */
@@ -136,11 +193,14 @@ export async function writeHosts(folder, scratch) {
   const hosts = [a, b, c];
   try {
     await waitFor("the hosts", () => hosts.every((host) => host.readiness().ready));
+    await writeTallies(a, scratch);
     await a.restore(first);
     await a.objects.notes("ada", { ...PATIENT, key: "after" }).add(VALUES);
     await a.objects.notes("ada", PATIENT).plan("later");
     await writeDrafts(a);
     await a.backup(join(folder, "shards"));
+    // The log then has whole objects, as after a migration.
+    for (const name of ["päcked", "large"]) await a.restoreGroup(`drafts/${name}`, join(folder, "shards"), { replace: true });
 
     const moved = await a.createGroup("moved", { ...PATIENT, members: ["a", "b"] });
     const client = notes.client(moved, { ...PATIENT, session: await moved.openSession(PATIENT) });

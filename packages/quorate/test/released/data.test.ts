@@ -6,7 +6,7 @@
  * was written by the build of exactly that commit.
  *
  * From 0.14.0 on, a fixture also has the directories of three hosts and backups of all groups, which
- * scripts/release/host-fixture.mjs describes. Release 0.14.0 has no drafts and no shards, and its groups bob and eve are objects.
+ * scripts/release/host-fixture.mjs describes. Release 0.14.0 has only notes and no shards, and its groups bob and eve are objects.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -59,7 +59,14 @@ async function check(
   const [port = 0] = await freePorts(1);
   const cluster = [{ name, address: `127.0.0.1:${port}` }];
   const members = discovers ? { discover: [`127.0.0.1:${port}`], insecure: true } : { name, cluster };
-  await using server = await openServer({ ...members, clusterToken, directory, listenClient: "127.0.0.1:0" });
+  // From 0.15.0 on, the directory records the times of its revisions, which are then old enough to be compacted.
+  await using server = await openServer({
+    ...members,
+    clusterToken,
+    directory,
+    listenClient: "127.0.0.1:0",
+    autoCompaction: null,
+  });
   await server.ready;
   const etcd = connect([server.clientAddress], 60_000);
   try {
@@ -129,7 +136,14 @@ const drafts = defineMachine({
   },
   queries: { text: (state) => state.text },
 });
-const KINDS = { objects: { notes, drafts }, shards: { notes: 1, drafts: 2 } };
+const tallies = defineMachine({
+  version: 2,
+  initial: { count: 0 },
+  migrations: { 2: ({ n }: { n: number }) => ({ count: n }) },
+  commands: { add: (state) => ++state.count },
+  queries: { count: (state) => state.count },
+});
+const KINDS = { objects: { notes, drafts, tallies }, shards: { notes: 1, drafts: 2, tallies: 1 } };
 
 function unpackHosts({ hosts = {} }: Stored): string {
   const root = mkdtempSync(join(folder, "hosts-"));
@@ -235,21 +249,29 @@ describe.each(WITH_HOSTS.filter(({ hasShards }) => !hasShards))("the hosts of re
   });
 });
 
-async function checkDrafts({ objects }: Host): Promise<void> {
+async function checkObjects({ objects }: Host): Promise<void> {
   const names = await objects.drafts.list(PATIENT);
   expect(names).toEqual(["large", "päcked", "recipient", "sender"]);
-  const [large, date, ...others] = await Promise.all(names.map((name) => objects.drafts(name, PATIENT).text()));
+  const [large, times, ...others] = await Promise.all(names.map((name) => objects.drafts(name, PATIENT).text()));
   expect([large, ...others]).toEqual(["x".repeat(100_000), "message", null]);
-  expect(date).toBeInstanceOf(Temporal.PlainDate);
-  expect(String(date)).toBe("2030-01-02");
+  expect((times as object[]).map((time) => `${time.constructor.name} ${time}`)).toEqual([
+    "PlainDate 2030-01-02",
+    "PlainYearMonth 2030-01",
+    "PlainMonthDay 02-29",
+    "ZonedDateTime 2030-01-02T03:04:00+01:00[Europe/Paris]",
+    "Duration P1Y2DT3S",
+  ]);
+  expect(await Promise.all(["behind", "migrated"].map((name) => objects.tallies(name, PATIENT).count()))).toEqual([-1, 3]);
   expect(await objects.drafts.admin("päcked", PATIENT).timers()).toMatchObject([{ command: "write", args: ["later"] }]);
   expect(await objects.drafts.admin("destroyed", PATIENT).events()).toMatchObject([{ name: "discarded" }]);
   const events = await objects.drafts.admin("sender", PATIENT).events();
   expect(events).toMatchObject([{ name: "sent", payload: "message" }]);
 
-  // Without their keys, these calls would run again, and return what they wrote the first time.
-  expect(await objects.drafts("päcked", { ...PATIENT, key: "write" }).write(date)).toBeNull();
+  // Without their keys, these calls would return what they wrote the first time, or create their object again.
+  expect(await objects.drafts("päcked", { ...PATIENT, key: "write" }).write(times)).toBeNull();
+  expect(await objects.drafts("gone", { ...PATIENT, key: "write" }).write("gone")).toBeNull();
   expect(await objects.drafts("recipient", { ...PATIENT, key: events[0]?.key }).write("message")).toBeNull();
+  expect(await objects.drafts.list(PATIENT)).toEqual(names);
 }
 
 describe.each(WITH_HOSTS.filter(({ hasShards }) => hasShards))("the shards of release $release", ({ stored }) => {
@@ -260,7 +282,7 @@ describe.each(WITH_HOSTS.filter(({ hasShards }) => hasShards))("the shards of re
     await hosts[0]?.restore(join(root, "second"));
     for (const [index, host] of hosts.entries()) {
       for (const name of ["/drafts/0/2", "/drafts/1/2"]) await lead(host, "abc".charAt(index), name);
-      await checkDrafts(host);
+      await checkObjects(host);
     }
   });
 
@@ -268,6 +290,6 @@ describe.each(WITH_HOSTS.filter(({ hasShards }) => hasShards))("the shards of re
     const root = unpackHosts(stored);
     const host = present((await openHosts(root, ["new"])).hosts[0], "host");
     await host.restore(join(root, "shards"));
-    await checkDrafts(host);
+    await checkObjects(host);
   });
 });
