@@ -16,7 +16,7 @@ export interface LifetimeOptions {
   readonly lease?: Lease | undefined;
   /**
    * Deletes the key after this long, even if this process has exited. It is rounded up to whole seconds, and servers grant at
-   * least two. From 20 seconds on, the key may live up to 5% longer, but at most a minute. On Quorate, the time also
+   * least two by default. From 20 seconds on, the key may live up to 5% longer, but at most a minute. On Quorate, the time also
    * runs while the cluster is down. On etcd, it starts again after a restart or a leader change.
    */
   readonly ttlMs?: number | undefined;

@@ -13,7 +13,7 @@ import { LeaseRenewals, type RenewedLease } from "./keep-alive.js";
 export interface LeaseOptions extends RequestOptions {
   /**
    * The time to live (TTL): how long the lease survives without a renewal. It is rounded up to whole seconds, and servers grant
-   * at least two. Default 10,000.
+   * at least two with their default election timeout. Default 10,000.
    */
   readonly ttlMs?: number | undefined;
 }
