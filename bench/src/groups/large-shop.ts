@@ -14,6 +14,7 @@ const WATCHED = { ...SHOP, watchesTurns: true, library: RAFT_BUNDLE };
 const WITHIN_MS = 3_600_000;
 const MAX_REMINDERS = 1_000_000;
 const CREATORS_PER_HOST = 1000;
+const WARM_UP_MS = 5000;
 const RATE_MS = 10_000;
 /** The garbage collector returns memory to the system only after some seconds. */
 const IDLE_MS = 30_000;
@@ -117,6 +118,8 @@ async function columnOf(directory: string, carts: number, perSecond: number): Pr
       const micros = await fill(members, { from: 0, to: carts, callers: CREATORS_PER_HOST });
       column.set("CPU time of a creation, on all hosts", `${count(micros)} µs`);
       column.set("Resident memory for each idle cart and host", `${count(((await memoryOf(members)) - empty) / carts)} bytes`);
+      // The forced garbage collection can take seconds, and cause elections.
+      await updateRate(members, carts, WARM_UP_MS);
       const rate = await updateRate(members, carts, RATE_MS);
       column.set("Commands to random carts", `${count(rate)} per second`);
       if (carts === MAX_REMINDERS) await remindAll(column, members, carts, rate);

@@ -90,15 +90,24 @@ export function shopMethods(hostOf: () => ShopHost) {
       });
       return misses;
     },
-    /** Returns the number of commands. */
+    /** Returns the number of successful commands. A failed one is reported, but does not end a run that takes an hour. */
     async updateCarts(carts: number, callers: number, ms: number, hasKeys: boolean) {
       const [{ objects }, end] = [hostOf(), performance.now() + ms];
+      const failures: string[] = [];
       let updates = 0;
       const work = async (): Promise<void> => {
-        for (; performance.now() < end; updates += 1)
-          await objects.cart(cartName(below(carts)), hasKeys ? { key: randomUUID() } : undefined).update();
+        while (performance.now() < end) {
+          try {
+            await objects.cart(cartName(below(carts)), hasKeys ? { key: randomUUID() } : undefined).update();
+            updates += 1;
+          } catch (error) {
+            if (!(error instanceof RaftError)) throw error;
+            failures.push(error.message);
+          }
+        }
       };
       await Promise.all(Array.from({ length: callers }, work));
+      if (failures.length > 0) process.stderr.write(`${failures.length} commands failed, the first because ${failures[0]}\n`);
       return updates;
     },
     async handleRelays(relays: number, concurrency: number | null) {
