@@ -23,10 +23,12 @@ const notes = defineMachine({
   },
 });
 
+/** @type {{ text: unknown }} */
+const BLANK = { text: null };
 const drafts = defineMachine({
   version: 2,
   migrations: { 2: null },
-  initial: { text: /** @type {unknown} */ (null) },
+  initial: BLANK,
   events: /** @type {{ sent: string, discarded: null }} */ ({}),
   commands: {
     /** @param {{ text: unknown }} state @param {unknown} text */

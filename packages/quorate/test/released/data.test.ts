@@ -123,10 +123,11 @@ const notes = defineMachine({
   queries: { all: (state) => state },
 });
 
+const BLANK: { text: unknown } = { text: null };
 const drafts = defineMachine({
   version: 2,
   migrations: { 2: null },
-  initial: { text: null as unknown },
+  initial: BLANK,
   commands: {
     write(state, text: unknown) {
       const previous = state.text;
@@ -254,7 +255,7 @@ async function checkObjects({ objects }: Host): Promise<void> {
   expect(names).toEqual(["large", "päcked", "recipient", "sender"]);
   const [large, times, ...others] = await Promise.all(names.map((name) => objects.drafts(name, PATIENT).text()));
   expect([large, ...others]).toEqual(["x".repeat(100_000), "message", null]);
-  expect((times as object[]).map((time) => `${time.constructor.name} ${time}`)).toEqual([
+  expect((times as { toString(): string }[]).map((time) => `${time.constructor.name} ${time.toString()}`)).toEqual([
     "PlainDate 2030-01-02",
     "PlainYearMonth 2030-01",
     "PlainMonthDay 02-29",
