@@ -41,10 +41,13 @@ async function openAlone(): Promise<RaftNode<Tally>> {
   return node;
 }
 
+/** A node may be creating or renaming a file in the thread pool during the deletion. */
+const WHILE_RUNNING = { recursive: true, force: true, maxRetries: 5 };
+
 const MISTAKES: Record<string, () => void> = {
-  "is deleted": () => rmSync(data, { recursive: true }),
+  "is deleted": () => rmSync(data, WHILE_RUNNING),
   "is emptied": () => {
-    for (const name of readdirSync(data)) rmSync(join(data, name), { recursive: true });
+    for (const name of readdirSync(data)) rmSync(join(data, name), WHILE_RUNNING);
   },
   "is renamed": () => renameSync(data, `${data}.old`),
   "is replaced by a copy": () => {
@@ -83,7 +86,7 @@ test("a renamed directory has every acknowledged write when it is put back", asy
 
 test("a node that has lost its directory leaves the next owner's lock and files alone", async () => {
   const first = await openAlone();
-  rmSync(data, { recursive: true });
+  rmSync(data, WHILE_RUNNING);
   const second = await openAlone();
   await first.close();
   await expect(openAlone()).rejects.toThrow("another process uses this data directory");
@@ -95,7 +98,7 @@ test("a replica that is still looking for its cluster stops when its directory i
   const [address = "", ...others] = await addresses(3);
   const replica = await openReplica({ directory: data, discover: [address, ...others], address, insecure: true, stateMachine });
   opened.push(replica);
-  rmSync(data, { recursive: true });
+  rmSync(data, WHILE_RUNNING);
   expect((await replica.failed).message).toMatch("was deleted, renamed or replaced");
 });
 
